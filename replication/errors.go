@@ -25,12 +25,6 @@ const (
 	Human                      // somebody must decide, because events may be missing
 )
 
-// ExitCode is what a program ends with that cannot go on: starting it again helps after 1
-// only. A login that is refused may be one that is being changed.
-func (c Class) ExitCode() int {
-	return [...]int{Transient: 1, Refused: 1, Configuration: 2, Human: 3}[c]
-}
-
 // Problem is an error whose class is known where it is found.
 type Problem struct {
 	Class  Class

@@ -55,7 +55,6 @@ func finish(log zerolog.Logger, err error) error {
 	if err == nil {
 		return nil
 	}
-	code := replication.ClassOf(err).ExitCode()
-	log.Error().Err(err).Int("exit_code", code).Msg("pruner stopped")
-	return daemon.Reported(&daemon.ExitError{Code: code, Err: err})
+	log.Error().Err(err).Int("exit_code", daemon.Code(err)).Msg("pruner stopped")
+	return daemon.Reported(err)
 }

@@ -102,14 +102,6 @@ func (e *ConfigError) Error() string { return e.Option + ": " + e.Err.Error() }
 
 func (e *ConfigError) Unwrap() error { return e.Err }
 
-// ExitCode is that of a program whose configuration must change, or with Refused perhaps not.
-func (e *ConfigError) ExitCode() int {
-	if e.Refused {
-		return 1
-	}
-	return 2
-}
-
 // configError names the option, or the right, behind a code of class
 // misconfigured. doing says what was tried.
 func configError(code sarama.KError, doing string) *ConfigError {

@@ -25,9 +25,6 @@ func (e *RefusedError) Error() string {
 // Unwrap returns the registry's answer.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// ExitCode is that of a program that a person must help.
-func (e *RefusedError) ExitCode() int { return 3 }
-
 // DeniedError says that the registry does not let this user in.
 type DeniedError struct{ Err error }
 

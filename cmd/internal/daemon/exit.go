@@ -2,7 +2,12 @@
 // second, and its exit code says whether starting it again may help. It never exits with 0 after a failure.
 package daemon
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
 
 // The exit codes of all our daemons. A supervisor should restart after Restart and after a signal, and leave the
 // program down after Config and Human (in systemd: RestartPreventExitStatus=2 3).
@@ -41,15 +46,18 @@ func withCode(code int, err error) error {
 	return &ExitError{Code: code, Err: err}
 }
 
-// Code returns the exit code for what a run returned: 0 for nil only. Any error of the chain with an ExitCode
-// method decides, the outermost first; of errors joined together the gravest does, because a restart cannot help
-// while one of them stands. All other errors give 1, a cancelled context too: a run that ended in order after a
-// signal returns nil.
+// codes are those of the classes, which say who can mend an error. A login that is refused may be one that is being changed.
+var codes = [...]int{replication.Transient: Restart, replication.Refused: Restart, replication.Configuration: Config, replication.Human: Human}
+
+// Code returns the exit code for what a run returned: 0 for nil only. It is that of the error's class, unless the
+// program has marked the error with one: the outermost mark counts, and of errors joined together the gravest, because a
+// restart cannot help while one of them stands. A cancelled context gives 1: a run that ended in order after a signal
+// returns nil.
 func Code(err error) int {
 	if err == nil {
 		return OK
 	}
-	return max(Restart, gravest(err))
+	return cmp.Or(gravest(err), codes[replication.ClassOf(err)])
 }
 
 // gravest walks the tree of errors; 0 means that no code was found.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -163,7 +164,7 @@ func (r *rig) compare(t *testing.T, report check.Report) {
 	if err == nil {
 		session.Close()
 	} else {
-		code = replication.ClassOf(err).ExitCode()
+		code = daemon.Code(err)
 	}
 	if code != report.ExitCode {
 		t.Errorf("a start ends with %d (%v), and the check said %d:\n%s", code, err, report.ExitCode, text(t, report))

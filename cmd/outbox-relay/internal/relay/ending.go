@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/router/registry"
 )
 
 // What ends the relay. Before the server has let this process in, whatever only somebody
@@ -36,13 +37,22 @@ func (r *Relay) ends(err error) bool {
 		!r.letIn && class != replication.Transient
 }
 
-// ExitCode is what a process ends with that an error keeps from starting, or has ended: the
-// error tells it, or the class of what the server or the network has said.
-func ExitCode(err error) int {
-	if code := daemon.Code(err); code != daemon.Restart {
-		return code
+// ExitCode is what a process ends with that an error keeps from starting, or has ended.
+func ExitCode(err error) int { return daemon.Code(classed(err)) }
+
+// classed says who can mend an error of the brokers or the registry, for a start and a check alike.
+// Those of PostgreSQL have their class.
+func classed(err error) error {
+	var config *kafka.ConfigError
+	switch {
+	case errors.As(err, &config) && config.Refused:
+		return replication.Refused.Problem("kafka", "%w", err)
+	case errors.As(err, &config):
+		return replication.Configuration.Problem("kafka", "%w", err)
+	case errors.As(err, new(*registry.RefusedError)):
+		return replication.Human.Problem("record", "%w", err)
 	}
-	return replication.ClassOf(err).ExitCode()
+	return err
 }
 
 // incomplete says what a stop has left undone. Trouble that has left nothing is none.
@@ -102,7 +112,6 @@ func wayOut(before, slot string, at Place, id []byte) string {
 // brokers that have never let it in.
 func brokerProblem(slot string, err error) error {
 	var record *kafka.RecordError
-	var config *kafka.ConfigError
 	switch {
 	case errors.As(err, &record):
 		m, way := record.Message, tolerate
@@ -110,10 +119,8 @@ func brokerProblem(slot string, err error) error {
 			way = "" // it is one
 		}
 		return refuse(replication.Human.Problem("record", "%w%s", err, wayOut(way, slot, Place{pglogrepl.LSN(m.LSN), m.Row}, bytes.Trim(m.ID(), `"`))))
-	case errors.As(err, &config) && config.Refused:
-		return refuse(replication.Refused.Problem("kafka", "%w", err))
-	case errors.As(err, &config):
-		return refuse(replication.Configuration.Problem("kafka", "%w", err))
+	case errors.As(err, new(*kafka.ConfigError)):
+		return refuse(classed(err))
 	}
 	return err
 }
