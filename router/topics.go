@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/javaregex"
 )
 
@@ -11,8 +12,8 @@ import (
 // topics than this is in trouble by itself; what lies beyond is computed anew.
 const maxTopics = 10_000
 
-// longestKnown bounds each of them, in bytes: Kafka's longest topic name.
-const longestKnown = 249
+// longestKnown bounds each of them, in bytes.
+const longestKnown = schema.MaxTopicName
 
 // topics finds the topic of a routed value. It is not safe for concurrent use.
 type topics struct {

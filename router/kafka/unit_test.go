@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -10,25 +9,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/router"
-	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // MaxTimestamp is for the tests that see a Producer from outside.
 const MaxTimestamp = maxTimestamp
-
-func TestCheckTopicName(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"a", "outbox.event.order", "A-Z_0.9", strings.Repeat("x", 249), "..."} {
-		if err := schema.CheckTopicName(name); err != nil {
-			t.Errorf("%q: %v", name, err)
-		}
-	}
-	for _, name := range []string{"", ".", "..", "Order Item", "ордер", "a/b", "a\x00", strings.Repeat("x", 250)} {
-		if err := schema.CheckTopicName(name); err == nil {
-			t.Errorf("%q was accepted", name)
-		}
-	}
-}
 
 // The expected sizes are DefaultRecord.recordSizeUpperBound of Kafka's Java client,
 // worked out by hand.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // DefaultMaxTopics bounds the label topic, which comes from columns, so is data: beyond
@@ -130,8 +132,7 @@ func (m *Metrics) topic(name string) *topicSeries {
 
 // presentable answers whether a name can be a label: it may be a row's that is no topic's.
 func presentable(name string) bool {
-	const longest = 249
-	return name != "" && len(name) <= longest && utf8.ValidString(name)
+	return name != "" && len(name) <= schema.MaxTopicName && utf8.ValidString(name)
 }
 
 // byLabel is what has gone to each topic that has series, and what waits for it.
