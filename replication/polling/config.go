@@ -33,7 +33,7 @@ type Config struct {
 	// Zero, but in tests, for what is good for everybody.
 	Batch     int           // rows of one SELECT; 1000
 	BatchSize int           // bytes of them that are kept; 2 MiB
-	Watch     time.Duration // between two looks at what no row tells; 10 s
+	Recheck   time.Duration // between two looks at what no row tells; 10 s
 }
 
 const (

@@ -35,7 +35,7 @@ type Source struct {
 	batch     batch
 	values    []schema.Datum
 	tickedAt  time.Time
-	watchedAt time.Time
+	checkedAt time.Time
 }
 
 // begin is the position before the first row of a session.
@@ -149,7 +149,7 @@ func (s *Source) run(ctx, stop context.Context, h replication.Handler) error {
 		if err := s.tick(ctx, h); err != nil {
 			return err
 		}
-		if err := s.watch(ctx, stop, h); errors.Is(err, errStopped) {
+		if err := s.recheck(ctx, stop, h); errors.Is(err, errStopped) {
 			continue
 		} else if err != nil {
 			return err
@@ -240,7 +240,7 @@ func (s *Source) pollOne(ctx context.Context, o *outbox, h replication.Handler) 
 	}
 	s.fence()
 	if s.batch.restarted {
-		s.watchedAt = time.Time{} // which finds out what it means
+		s.checkedAt = time.Time{} // which finds out what it means
 		return true, nil
 	}
 	return s.batch.rows() > 0, s.hand(o, h)

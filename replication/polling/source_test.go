@@ -211,7 +211,7 @@ func TestDeletedAtOnce(t *testing.T) {
 	db := outboxDB(t)
 	report := newEvents()
 	cfg := config(t, db.DSN, "a")
-	cfg.Watch = 50 * time.Millisecond
+	cfg.Recheck = 50 * time.Millisecond
 	r := run(t, cfg, report, newCollector())
 	for range 12 {
 		db.Exec(t, `BEGIN; INSERT INTO outbox VALUES ('1'); DELETE FROM outbox WHERE id = '1'; COMMIT`)
@@ -230,7 +230,7 @@ func TestEventsAfterTruncateRestartIdentity(t *testing.T) {
 	t.Parallel()
 	db := outboxDB(t)
 	cfg := config(t, db.DSN, "a")
-	cfg.Watch = time.Hour // it is noticed at once
+	cfg.Recheck = time.Hour // it is noticed at once
 	r := run(t, cfg, newEvents(), newCollector())
 	writer := db.Connect(t)
 	write(t, writer, "1", "2", "3")

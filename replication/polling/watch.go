@@ -1,153 +1,106 @@
 package polling
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// watch looks at the tables from time to time, and first before any of their rows: at
-// their columns, and at the numbers that were drawn and have left no row.
-func (s *Source) watch(ctx, stop context.Context, h replication.Handler) error {
-	if !s.watchedAt.IsZero() && time.Since(s.watchedAt) < cmp.Or(s.cfg.Watch, 10*time.Second) {
-		return nil
+// Sample is how the tables are at one moment, as anybody sees them who may read them:
+// a relay that waits for the lease too.
+type Sample struct {
+	At      time.Time
+	Err     error  // they could not be looked at; the rest is then empty
+	Setup   error  // what would keep a relay from polling them
+	Leader  string // owner of the lease; "" if nobody has it
+	Waiting int64  // numbers drawn that are not done: events, and some that were rolled back
+	Gaps    int64  // of these, those below an event that is done
+}
+
+// Watch takes a sample at once and then every interval, until ctx is done.
+func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func(Sample)) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	var conn *pgx.Conn
+	for {
+		var s Sample
+		conn, s = cfg.sample(ctx, conn)
+		if ctx.Err() != nil {
+			replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+			return
+		}
+		observe(s)
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+		}
 	}
-	s.watchedAt = time.Now()
-	unbounded := ctx
-	ctx, cancel := asking(ctx)
+}
+
+// sample looks over conn, or a new connection, and returns the one to use next.
+func (c *Config) sample(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, Sample) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for _, o := range s.outboxes {
-		if err := s.describe(ctx, o, h); err != nil {
-			return err
-		}
-		if err := s.drawn(ctx, o, h); err != nil {
-			return err
-		}
-		if err := s.older(unbounded, stop, o, h); err != nil {
-			return err
+	s := Sample{At: time.Now()}
+	if conn == nil {
+		if conn, s.Err = c.Dial(ctx); s.Err != nil {
+			return nil, s
 		}
 	}
-	return nil
+	tables, err := c.tablesOf(ctx, conn)
+	var problem *replication.Problem
+	switch {
+	case errors.As(err, &problem):
+		s.Setup = err
+	case err != nil:
+		replication.CloseSQL(conn) //nolint:errcheck // the error says why
+		return nil, Sample{At: s.At, Err: err}
+	}
+	for _, t := range tables {
+		s.Waiting += t.last - t.done + t.gaps
+		s.Gaps += t.gaps
+		s.Leader = t.owner
+	}
+	return conn, s
 }
 
-// describe tells the Handler of a table whose columns are not as it knows them.
-func (s *Source) describe(ctx context.Context, o *outbox, h replication.Handler) error {
-	rel, err := s.columns(ctx, o)
-	if err != nil {
-		return err
+// Check returns the outbox tables, or everything that would keep a relay from polling
+// them, with the SQL that mends it. It changes nothing.
+func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
 	}
-	if reflect.DeepEqual(rel, o.rel) {
-		return nil
-	}
-	o.rel = rel
-	o.prepare(&s.cfg)
-	if o.at < 0 {
-		return changed(fmt.Errorf("%s has lost its column %s", o, s.cfg.Position))
-	}
-	o.wanted, err = h.Relation(rel)
-	return err
-}
-
-// columns reads them in a transaction, for the sake of its settings: defaults have a
-// text too.
-func (s *Source) columns(ctx context.Context, o *outbox) (*schema.Relation, error) {
-	tx, err := s.conn.Begin(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("look up the columns of %s: %w", o, err)
-	}
-	defer tx.Rollback(ctx) //nolint:errcheck // after Commit there is nothing to roll back
-	if _, err := tx.Exec(ctx, pinSQL); err != nil {
-		return nil, fmt.Errorf("look up the columns of %s: %w", o, err)
-	}
-	rel, err := replication.DescribeTable(ctx, s.conn, o.oid)
+	conn, err := cfg.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return rel, tx.Commit(ctx)
-}
-
-// drawn takes numbers for skipped that were drawn after the last row that came. If no
-// row comes any more while they vanish, somebody must be told.
-func (s *Source) drawn(ctx context.Context, o *outbox, h replication.Handler) error {
-	var last int64
-	var file uint32
-	if err := s.conn.QueryRow(ctx, `SELECT coalesce(pg_sequence_last_value($1::text::regclass), 0), pg_relation_filenode($1::text::regclass)`, o.sequence).Scan(&last, &file); err != nil {
-		return fmt.Errorf("look at sequence %s: %w", o.sequence, err)
+	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+	tables, err := cfg.tablesOf(ctx, conn)
+	if err != nil {
+		return nil, err
 	}
-	anotherFile := o.file != 0 && file != o.file
-	o.file = file
-	restarted := last < o.read.done
-	if anotherFile && !restarted {
-		var err error
-		if restarted, err = s.hasOnlyNewer(ctx, o); err != nil {
-			return err
+	var relations []*schema.Relation
+	for _, t := range tables {
+		rel, err := replication.DescribeTable(ctx, conn, t.oid)
+		if err != nil {
+			return nil, err
 		}
+		relations = append(relations, rel)
 	}
-	if restarted {
-		return s.beginAnew(ctx, o, last, h)
-	}
-	if n := o.read.lost - o.lost; n >= vanishedMany {
-		s.report.Vanished(o.String(), n)
-		o.lost = o.read.lost
-	}
-	if last == o.read.done {
-		return nil
-	}
-	if ready, err := o.ready(ctx, s.conn); err != nil || ready {
-		return err // they come in their turn
-	}
-	return s.note(entry{of: o, at: last, kind: passed}, h)
+	return relations, nil
 }
 
-// hasOnlyNewer reports whether all rows were written after the sequence has got another file. An ALTER SEQUENCE that
-// leaves the numbers alone writes one too.
-func (s *Source) hasOnlyNewer(ctx context.Context, o *outbox) (yes bool, err error) {
-	err = s.conn.QueryRow(ctx, `SELECT coalesce((SELECT age(xmin) FROM `+o.quoted()+` ORDER BY `+replication.Quote(s.cfg.Position)+` LIMIT 1)
-		<= (SELECT age(xmin) FROM pg_catalog.pg_class WHERE oid = $1::text::regclass), false)`, o.sequence).Scan(&yes)
-	if err != nil {
-		return false, fmt.Errorf("look for the first row of %s: %w", o, err)
-	}
-	return yes, nil
-}
+const deliveredSQL = `EXISTS (SELECT FROM (VALUES (coalesce(pg_partition_root(tableoid), tableoid), $position)) event(parent, at) JOIN $progress p ON p.outbox = parent WHERE p.name = $name
+	AND (p.mode = 'replication' OR at <= p.done AND NOT EXISTS (SELECT FROM unnest(p.gap_lo, p.gap_hi) gap(lo, hi) WHERE at BETWEEN lo AND hi)))`
 
-// beginAnew takes all rows for new ones after the sequence was set back: only the table says which
-// of them have come before, by being empty then.
-func (s *Source) beginAnew(ctx context.Context, o *outbox, last int64, h replication.Handler) error {
-	yes, err := o.numberedAnew(ctx, s.conn, s.cfg.Position)
-	if err != nil {
-		return err
-	}
-	if !yes {
-		return changed(fmt.Errorf("sequence %s was set back from %d to %d", o.sequence, o.read.done, last))
-	}
-	s.report.NumberedAnew(o.String(), o.read.done)
-	o.closing, o.lost = closing{}, 0
-	return s.note(entry{of: o, kind: anew}, h)
-}
-
-// vanishedMany numbers in a row without an event are no ordinary rollbacks.
-const vanishedMany = 10
-
-// changed ends the session: the next one looks at the table anew, and says what to do.
-func changed(err error) error {
-	return &replication.Problem{Class: replication.Transient, Reason: "table_changed", Err: err}
-}
-
-// passing lets the next session judge what the catalog explains better than an error of
-// a statement: a table that was changed under it, or a server that has become a standby.
-func passing(err error) error {
-	var pg *pgconn.PgError
-	if errors.As(err, &pg) && (strings.HasPrefix(pg.Code, "42") || strings.HasPrefix(pg.Code, "25")) {
-		return changed(err)
-	}
-	return err
+// Delivered is a condition for the rows of an outbox table that are done, or none of polling's.
+// A transaction that reads rows by it has the progress of the same moment.
+func (c *Config) Delivered() string {
+	return strings.NewReplacer("$name", replication.Literal(c.Name), "$position", replication.Quote(c.Position)).Replace(c.fill(deliveredSQL))
 }

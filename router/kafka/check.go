@@ -14,14 +14,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// Survey is what a cluster says about everything that producing needs, with the
+// Facts are what a cluster says about everything that producing needs, with the
 // verdicts that a Producer would come to.
-type Survey struct {
+type Facts struct {
 	Bootstrap []Endpoint // bootstrap.servers
 	Brokers   []Endpoint // as the cluster itself names them (advertised.listeners)
 	Identity  error      // taking a producer id, which idempotent sending needs
 	Names     []string   // all topics that this user may see, but the internal ones
-	Topics    []TopicSurvey
+	Topics    []TopicFacts
 }
 
 // Endpoint is an address and whether a connection, authenticated as configured,
@@ -31,8 +31,8 @@ type Endpoint struct {
 	Err  error
 }
 
-// TopicSurvey is what is known of a topic.
-type TopicSurvey struct {
+// TopicFacts are what is known of a topic.
+type TopicFacts struct {
 	Name    string
 	Missing bool
 	// Err says why no record would pass: the topic is missing and may not or cannot
@@ -49,41 +49,41 @@ type TopicSurvey struct {
 	ConfigErr           error
 }
 
-// Topics are those that a survey looks at.
+// Topics are those that a check looks at.
 type Topics struct {
 	Fixed []string               // whether they exist or not
 	Also  func(name string) bool // of those that exist; nil for none
 	Most  int                    // of the latter
-	Probe string                 // a name to find out with whether topics may be made; "" for none
+	Trial string                 // a name to find out with whether topics may be made; "" for none
 }
 
-// Inspect asks a cluster as a Producer would, and makes, changes and sends
+// Check asks a cluster as a Producer would, and makes, changes and sends
 // nothing; what is taken is one producer id. The error says that no address
 // answered, which Bootstrap tells in detail.
-func Inspect(ctx context.Context, cfg Config, topics Topics) (*Survey, error) {
+func Check(ctx context.Context, cfg Config, topics Topics) (*Facts, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	i := inspector{ctx: ctx, cfg: &cfg}
-	s := &Survey{}
-	defer i.close()
+	k := checker{ctx: ctx, cfg: &cfg}
+	s := &Facts{}
+	defer k.close()
 	for _, addr := range cfg.BootstrapServers {
-		s.Bootstrap = append(s.Bootstrap, Endpoint{addr, i.reach(addr)})
+		s.Bootstrap = append(s.Bootstrap, Endpoint{addr, k.reach(addr)})
 	}
-	if i.conn == nil {
+	if k.conn == nil {
 		var failed unreachable
 		for _, e := range s.Bootstrap {
 			failed = append(failed, e.Err)
 		}
 		return s, fmt.Errorf("reach Kafka: %w", failed)
 	}
-	return s, i.survey(s, topics)
+	return s, k.facts(s, topics)
 }
 
-// inspector asks everything over the first connection that could be made. Its
-// context bounds one Inspect.
-type inspector struct {
+// checker asks everything over the first connection that could be made. Its
+// context bounds one Check.
+type checker struct {
 	ctx  context.Context //nolint:containedctx // lives no longer than the call
 	cfg  *Config
 	conn *conn
@@ -92,46 +92,46 @@ type inspector struct {
 }
 
 // reach connects to an address and keeps the first connection.
-func (i *inspector) reach(addr string) error {
-	c := newConn(i.ctx, addr)
-	err := c.greet(i.cfg)
-	if err == nil && i.conn == nil {
-		i.conn = c
+func (k *checker) reach(addr string) error {
+	c := newConn(k.ctx, addr)
+	err := c.greet(k.cfg)
+	if err == nil && k.conn == nil {
+		k.conn = c
 		return nil
 	}
 	c.close()
 	return err
 }
 
-func (i *inspector) close() {
-	if i.conn != nil {
-		i.conn.close()
+func (k *checker) close() {
+	if k.conn != nil {
+		k.conn.close()
 	}
 }
 
-func (i *inspector) survey(s *Survey, want Topics) error {
-	all, err := i.conn.metadata(sarama.NewMetadataRequest(protocol, nil))
+func (k *checker) facts(s *Facts, want Topics) error {
+	all, err := k.conn.metadata(sarama.NewMetadataRequest(protocol, nil))
 	if err != nil {
 		return err
 	}
-	i.brokers = all.Brokers
-	for _, b := range i.brokers {
-		s.Brokers = append(s.Brokers, Endpoint{b.Addr(), i.reach(b.Addr())})
+	k.brokers = all.Brokers
+	for _, b := range k.brokers {
+		s.Brokers = append(s.Brokers, Endpoint{b.Addr(), k.reach(b.Addr())})
 	}
 	slices.SortFunc(s.Brokers, func(a, b Endpoint) int { return cmp.Compare(a.Addr, b.Addr) })
-	s.Identity = i.identity()
+	s.Identity = k.identity()
 	for _, t := range all.Topics {
 		if !t.IsInternal {
 			s.Names = append(s.Names, t.Name)
 		}
 	}
 	slices.Sort(s.Names)
-	if err := i.topics(s, want); err != nil {
+	if err := k.topics(s, want); err != nil {
 		return err
 	}
-	if want.Probe != "" && s.named(want.Probe) && i.cfg.TopicCreation.Enable {
-		if err := i.mayCreate(want.Probe); err != nil {
-			s.Topics = append(s.Topics, TopicSurvey{Name: want.Probe, Missing: true, Err: err})
+	if want.Trial != "" && s.named(want.Trial) && k.cfg.TopicCreation.Enable {
+		if err := k.mayCreate(want.Trial); err != nil {
+			s.Topics = append(s.Topics, TopicFacts{Name: want.Trial, Missing: true, Err: err})
 		}
 	}
 	return nil
@@ -140,10 +140,10 @@ func (i *inspector) survey(s *Survey, want Topics) error {
 // identity takes a producer id, as each session does. A broker that has just
 // started, or a cluster that was never asked for one, says for a moment that it
 // cannot give any.
-func (i *inspector) identity() error {
+func (k *checker) identity() error {
 	const attempts = 8 // with the pauses between them, a few seconds
 	for attempt := 1; ; attempt++ {
-		r, err := i.conn.takeID()
+		r, err := k.conn.takeID()
 		switch {
 		case err != nil || r.Err == sarama.ErrNoError:
 			return err
@@ -151,15 +151,15 @@ func (i *inspector) identity() error {
 			return unidentified(r.Err)
 		}
 		select {
-		case <-i.ctx.Done():
-			return context.Cause(i.ctx)
-		case <-time.After(i.cfg.backoff(attempt)):
+		case <-k.ctx.Done():
+			return context.Cause(k.ctx)
+		case <-time.After(k.cfg.backoff(attempt)):
 		}
 	}
 }
 
 // topics describes the topics that are asked for.
-func (i *inspector) topics(s *Survey, want Topics) error {
+func (k *checker) topics(s *Facts, want Topics) error {
 	names := slices.DeleteFunc(slices.Clone(want.Fixed), func(name string) bool { return !s.named(name) })
 	for _, name := range s.Names {
 		if want.Also != nil && want.Also(name) && len(names) < len(want.Fixed)+want.Most && !slices.Contains(names, name) {
@@ -171,7 +171,7 @@ func (i *inspector) topics(s *Survey, want Topics) error {
 	}
 	req := sarama.NewMetadataRequest(protocol, names)
 	req.IncludeTopicAuthorizedOperations = true
-	found, err := i.conn.metadata(req)
+	found, err := k.conn.metadata(req)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (i *inspector) topics(s *Survey, want Topics) error {
 	})
 	for _, m := range found.Topics {
 		// One that is gone again was nobody's wish.
-		if t := i.topic(m); !t.Missing || slices.Contains(want.Fixed, t.Name) {
+		if t := k.topic(m); !t.Missing || slices.Contains(want.Fixed, t.Name) {
 			s.Topics = append(s.Topics, t)
 		}
 	}
@@ -188,23 +188,23 @@ func (i *inspector) topics(s *Survey, want Topics) error {
 }
 
 // named notes a name that no topic can have.
-func (s *Survey) named(topic string) bool {
+func (s *Facts) named(topic string) bool {
 	err := schema.CheckTopicName(topic)
 	if err != nil {
-		s.Topics = append(s.Topics, TopicSurvey{Name: topic, Err: &ConfigError{Option: "route.topic.replacement", Err: err}})
+		s.Topics = append(s.Topics, TopicFacts{Name: topic, Err: &ConfigError{Option: "route.topic.replacement", Err: err}})
 	}
 	return err == nil
 }
 
 // topic judges the answer about one topic.
-func (i *inspector) topic(m *sarama.TopicMetadata) TopicSurvey {
-	t := TopicSurvey{Name: m.Name, Partitions: len(m.Partitions)}
+func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
+	t := TopicFacts{Name: m.Name, Partitions: len(m.Partitions)}
 	switch {
-	case m.Err == sarama.ErrUnknownTopicOrPartition && i.cfg.creates(m.Name):
-		t.Missing, t.Err = true, i.mayCreate(m.Name)
+	case m.Err == sarama.ErrUnknownTopicOrPartition && k.cfg.creates(m.Name):
+		t.Missing, t.Err = true, k.mayCreate(m.Name)
 		return t
 	case m.Err == sarama.ErrUnknownTopicOrPartition:
-		t.Missing, t.Err = true, i.leftToBrokers(m.Name)
+		t.Missing, t.Err = true, k.leftToBrokers(m.Name)
 		return t
 	case classify(m.Err) == topicRefused, classify(m.Err) == denied:
 		t.Err = &ConfigError{Option: "right on topic " + m.Name, Err: fmt.Errorf("%s (%w)", codeName(m.Err), m.Err)}
@@ -221,7 +221,7 @@ func (i *inspector) topic(m *sarama.TopicMetadata) TopicSurvey {
 		}
 	}
 	t.Write = mayWrite(m)
-	t.MinInSync, t.MaxBytes, t.ConfigErr = i.limits(m.Name)
+	t.MinInSync, t.MaxBytes, t.ConfigErr = k.limits(m.Name)
 	return t
 }
 
@@ -237,17 +237,17 @@ func mayWrite(m *sarama.TopicMetadata) error {
 
 // limits are the settings of a topic that decide whether records are safe in it, and
 // how large they may be; 0 for one that is not told.
-func (i *inspector) limits(topic string) (minInSync, maxBytes int, err error) {
+func (k *checker) limits(topic string) (minInSync, maxBytes int, err error) {
 	const inSync, largest = "min.insync.replicas", "max.message.bytes"
-	found, err := i.conn.settings(sarama.TopicResource, topic, inSync, largest)
+	found, err := k.conn.settings(sarama.TopicResource, topic, inSync, largest)
 	minInSync, _ = strconv.Atoi(found[inSync])
 	maxBytes, _ = strconv.Atoi(found[largest])
 	return minInSync, maxBytes, err
 }
 
 // mayCreate has the cluster check the creation of a topic, which it then leaves.
-func (i *inspector) mayCreate(name string) error {
-	made, err := i.conn.createTopic(i.cfg, name, true)
+func (k *checker) mayCreate(name string) error {
+	made, err := k.conn.createTopic(k.cfg, name, true)
 	if err != nil {
 		return err
 	}
@@ -260,7 +260,7 @@ func (i *inspector) mayCreate(name string) error {
 		return err
 	case sarama.ErrInvalidReplicationFactor:
 		option := "topic.creation.default.replication.factor"
-		if name == i.cfg.DeadLetters.Topic {
+		if name == k.cfg.DeadLetters.Topic {
 			option = "errors.deadletterqueue.topic.replication.factor"
 		}
 		return &ConfigError{Option: option, Err: err}
@@ -269,9 +269,9 @@ func (i *inspector) mayCreate(name string) error {
 }
 
 // leftToBrokers is nil if brokers create a missing topic when its first record comes.
-func (i *inspector) leftToBrokers(name string) error {
+func (k *checker) leftToBrokers(name string) error {
 	const setting = "auto.create.topics.enable"
-	value, err := i.brokerSetting(setting)
+	value, err := k.brokerSetting(setting)
 	switch {
 	case err != nil:
 		err = fmt.Errorf("topic %q does not exist, and whether the brokers create it is not known: %w", name, err)
@@ -284,11 +284,11 @@ func (i *inspector) leftToBrokers(name string) error {
 }
 
 // brokerSetting asks a broker about itself: each tells its own settings only.
-func (i *inspector) brokerSetting(name string) (string, error) {
-	b := i.brokers[0]
-	c := newConn(i.ctx, b.Addr())
+func (k *checker) brokerSetting(name string) (string, error) {
+	b := k.brokers[0]
+	c := newConn(k.ctx, b.Addr())
 	defer c.close()
-	if err := c.greet(i.cfg); err != nil {
+	if err := c.greet(k.cfg); err != nil {
 		return "", err
 	}
 	found, err := c.settings(sarama.BrokerResource, fmt.Sprint(b.ID()), name)

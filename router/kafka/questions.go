@@ -11,7 +11,7 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// What a cluster is asked, by a session and by Inspect alike. An error says that there
+// What a cluster is asked, by a session and by Check alike. An error says that there
 // was no answer; a refusal is one.
 
 // metadata asks for brokers, topics and their leaders.

@@ -109,22 +109,22 @@ func TestRealKafkaForgetsProducer(t *testing.T) {
 		"auto.create.topics.enable": "true", "num.partitions": "4",
 		"producer.id.expiration.ms": "500", "producer.id.expiration.check.interval.ms": "100",
 	}})
-	survey := func() kafka.TopicSurvey {
-		s, err := kafka.Inspect(t.Context(), realConfig(c), kafka.Topics{Fixed: []string{"new"}})
+	facts := func() kafka.TopicFacts {
+		s, err := kafka.Check(t.Context(), realConfig(c), kafka.Topics{Fixed: []string{"new"}})
 		if err != nil || len(s.Topics) != 1 {
 			t.Fatalf("%+v, %v", s, err)
 		}
 		return s.Topics[0]
 	}
 	for range 2 {
-		if got := survey(); !got.Missing || got.Err != nil {
+		if got := facts(); !got.Missing || got.Err != nil {
 			t.Fatalf("before the first record: %+v", got)
 		}
 	}
 	src := newSource(messages("new", 1000, 10)...)
 	run := newRig(t, realConfig(c)).start(t, src)
 	src.await(t, 1000)
-	if got := survey(); got.Partitions != 4 {
+	if got := facts(); got.Partitions != 4 {
 		t.Errorf("after it: %+v", got)
 	}
 	expired := time.NewTimer(2 * time.Second) // no event tells that the broker has forgotten

@@ -88,9 +88,9 @@ func TestEventThatKafkaCanNeverTakeStopsTheRelay(t *testing.T) {
 	once(t, r.judge(t, good))
 }
 
-// TestEventsThatCannotBeSentGoAside commits the same rows between events that can be sent. The latter arrive once and in
+// TestEventsThatCannotBeSentAreDeadLetters commits the same rows between events that can be sent. The latter arrive once and in
 // order; the others are in the dead-letter topic, whole and with the reason; and all is confirmed.
-func TestEventsThatCannotBeSentGoAside(t *testing.T) {
+func TestEventsThatCannotBeSentAreDeadLetters(t *testing.T) {
 	t.Parallel()
 	r := newRefusingRig(t)
 	dead := r.types[0] + ".dead" // not of the form of the events' topics

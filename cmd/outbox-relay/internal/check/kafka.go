@@ -15,7 +15,7 @@ import (
 
 // brokers checks Kafka's side.
 func (n *notes) brokers(ctx context.Context) {
-	s, err := kafka.Inspect(ctx, n.Kafka, n.topics())
+	s, err := kafka.Check(ctx, n.Kafka, n.topics())
 	if s == nil || err != nil && len(s.Bootstrap) == 0 {
 		n.fail("bootstrap.servers", err)
 		return
@@ -47,7 +47,7 @@ func (n *notes) topics() kafka.Topics {
 		}
 	}
 	if n.Targets.Fixed == "" && n.Targets.Affixed {
-		t.Also, t.Probe = n.Targets.Fits, n.Targets.Before+"outbox-relay-check"+n.Targets.After
+		t.Also, t.Trial = n.Targets.Fits, n.Targets.Before+"outbox-relay-check"+n.Targets.After
 	}
 	return t
 }
@@ -75,7 +75,7 @@ func (n *notes) endpoints(check string, all []kafka.Endpoint, oneIsEnough bool) 
 }
 
 // targets says which topics rows go to.
-func (n *notes) targets(s *kafka.Survey) {
+func (n *notes) targets(s *kafka.Facts) {
 	creation := "created as needed"
 	if !n.Kafka.TopicCreation.Enable {
 		creation = "left to the brokers (topic.creation.enable is off)"
@@ -107,7 +107,7 @@ func (n *notes) targets(s *kafka.Survey) {
 }
 
 // topic judges one topic: whether records get in, and whether they stay.
-func (n *notes) topic(t *kafka.TopicSurvey) {
+func (n *notes) topic(t *kafka.TopicFacts) {
 	check := "topic " + t.Name
 	switch {
 	case t.Err != nil:
@@ -135,7 +135,7 @@ func (n *notes) topic(t *kafka.TopicSurvey) {
 }
 
 // creationRepair is the command that makes a topic by hand, or lets this user do it.
-func (n *notes) creationRepair(t *kafka.TopicSurvey) string {
+func (n *notes) creationRepair(t *kafka.TopicFacts) string {
 	forbidden := errors.Is(t.Err, sarama.ErrTopicAuthorizationFailed) || errors.Is(t.Err, sarama.ErrClusterAuthorizationFailed)
 	switch create := n.Kafka.TopicCreation.Enable; {
 	case t.Missing && !create:
@@ -151,7 +151,7 @@ func (n *notes) creationRepair(t *kafka.TopicSurvey) string {
 }
 
 // durability compares min.insync.replicas with the replicas.
-func (n *notes) durability(check string, t *kafka.TopicSurvey) {
+func (n *notes) durability(check string, t *kafka.TopicFacts) {
 	switch least := t.MinInSync; {
 	case least > t.Replicas:
 		n.fail(check, daemon.Configuration(fmt.Errorf("min.insync.replicas %d is more than the topic's %d replicas: no record is accepted", least, t.Replicas)),

@@ -16,7 +16,7 @@ import (
 // without the columns of column.exclude.list.
 type target struct {
 	rel  *schema.Relation // as the router sees it
-	plan *router.Plan     // nil for a stranger
+	plan *router.Plan     // nil for an unlisted table
 	keep []int            // positions of its columns in the table; nil for all
 
 	idAt, keyAt int // columns as the router sees them
@@ -25,7 +25,7 @@ type target struct {
 
 	row, old, filled []schema.Datum // reused from row to row
 
-	passed bool // a stranger's rows were told to be no events
+	passed bool // an unlisted table's rows were told to be no events
 }
 
 // newTarget leaves the excluded columns out of a table.
@@ -163,7 +163,7 @@ func (t *tables) describe(rel *schema.Relation) (wanted bool, err error) {
 // bind returns the target of a table's rows, or nil if they are not wanted.
 func (t *tables) bind(rel *schema.Relation) (*target, error) {
 	if !t.cfg.Replication.Tables.Match(rel.Namespace, rel.Name) {
-		return t.stranger(rel), nil
+		return t.unlisted(rel), nil
 	}
 	known := t.outboxes.knows(rel.OID)
 	if err := t.ask(rel); err != nil {

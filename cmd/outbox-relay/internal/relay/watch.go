@@ -17,7 +17,7 @@ const sampleEvery = 5 * time.Second
 // Watch keeps looking at the server from outside until ctx is done, for Status. A stream cannot tell that it is dead.
 func (r *Relay) Watch(ctx context.Context) {
 	if r.cfg.Mode == polling.Polls {
-		polling.Monitor(ctx, *r.cfg.Polling, sampleEvery, func(s polling.Sample) { r.polled.Store(&s) })
+		polling.Watch(ctx, *r.cfg.Polling, sampleEvery, func(s polling.Sample) { r.polled.Store(&s) })
 		return
 	}
 	w := watcher{Relay: r, backlog: backlog{progress: r.newProgress()}}

@@ -96,11 +96,11 @@ func (o *outboxes) holding() error {
 	return o.held
 }
 
-// stranger judges a table that no list names: nil if its rows are nobody's concern,
+// unlisted judges a table that no list names: nil if its rows are nobody's concern,
 // otherwise a target without a plan, whose rows go to passBy. The table alone is no
 // reason to stop: one that became a partition is announced too, and its rows come as
 // its root's.
-func (t *tables) stranger(rel *schema.Relation) *target {
+func (t *tables) unlisted(rel *schema.Relation) *target {
 	if chosen := &t.cfg.Replication.Tables; chosen.None || chosen.Excludes(rel.Namespace, rel.Name) { // with None the events are messages, and tables another relay's
 		return nil
 	}
@@ -110,10 +110,10 @@ func (t *tables) stranger(rel *schema.Relation) *target {
 	return &target{rel: rel}
 }
 
-// errHeld is why a stop comes before a row of a stranger.
+// errHeld is why a stop comes before a row of an unlisted table.
 var errHeld = errors.New("stopped before a row of a table that no list names")
 
-// passBy lets a row of a stranger pass if it is sure that it is no event. As long as it may
+// passBy lets a row of an unlisted table pass if it is sure that it is no event. As long as it may
 // be one it is neither skipped nor passed: the stream is kept alive, until somebody has
 // taken the table out of the publication, or starts the relay with the table's name.
 func (h *handler) passBy(t *target) error {
