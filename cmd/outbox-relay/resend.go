@@ -36,8 +36,8 @@ const resentHeader = "__outbox_relay.resent"
 
 func (r *resending) declare(g *options.Group) {
 	g.String(&r.where, "resend", "", "send events of the table again, and exit: a `condition` in SQL, such as aggregatetype = 'Order', or true for all", options.NotEmpty())
-	options.Parsed(g, &r.prefix, "resend.topic.prefix", "", "`text` before the names of the topics for them", topicPart)
-	g.Bool(&r.confirmed, "resend.confirm", false, "do not ask before")
+	options.Parsed(g, &r.prefix, "resend.topic.prefix", "", "`prefix` for the topics of the events that are sent again", topicPart)
+	g.Bool(&r.confirmed, "resend.confirm", false, "do not ask for confirmation")
 }
 
 func topicPart(text string) (string, error) { return text, schema.CheckTopicName(text + "x") }

@@ -39,8 +39,8 @@ var common = []string{
 	"mode", "slot.name", "slot.create", "publication.name", "snapshot.mode", "table.include.list",
 	"table.fields.additional.placement", "route.by.field", "route.topic.regex", "route.topic.replacement", "table.expand.json.payload",
 	"key.converter", "value.converter",
-	"bootstrap.servers", "compression.type", "linger.ms", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
-	"topic.creation.enable", "topic.creation.default.partitions", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend",
+	"bootstrap.servers", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
+	"topic.creation.enable", "topic.creation.default.partitions", "errors.tolerance", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend",
 	"web.listen-address", "log.level", "check", "print-ddl", "config.print", "config", "help", "version",
 }
 

@@ -22,7 +22,7 @@ func (s *settings) declareRouter(g *options.Group) {
 	g.String(&o.EventPayload, "table.field.event.payload", o.EventPayload, "`column` that becomes the record's value")
 	g.String(&o.EventTimestamp, "table.field.event.timestamp", o.EventTimestamp, "timestamp `column` that becomes the record's time, instead of now")
 	g.String(&o.AdditionalPlacement, "table.fields.additional.placement", o.AdditionalPlacement, "more columns to send: column:header:alias, column:envelope:alias, column:partition")
-	g.String(&o.AdditionalMissing, "table.field.additional.missing", o.AdditionalMissing, "if the table lacks one of them", options.OneOf("error", "ignore"))
+	g.String(&o.AdditionalMissing, "table.field.additional.missing", o.AdditionalMissing, "what to do if an additional column is missing", options.OneOf("error", "ignore"))
 	g.String(&o.RouteByField, "route.by.field", o.RouteByField, "`column` that chooses the topic")
 	g.String(&o.RouteTopicRegex, "route.topic.regex", o.RouteTopicRegex, "Java regular `expression` for its whole value; a value that does not match is the topic")
 	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` for a value that matches; groups are $1 or ${name}")

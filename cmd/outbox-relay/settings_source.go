@@ -35,7 +35,7 @@ func (s *settings) declareSlot(g *options.Group) {
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"filtered makes a missing publication for the outbox tables, all_tables for all, no_tables for none; disabled makes none",
 		word[start.Autocreate], options.OneOf("filtered", "all_tables", "no_tables", "disabled"))
-	g.Bool(&r.PublishUpdates, "publication.publish.updates", false, "make the publication with updates, too: one of a row's key is an event to Debezium")
+	g.Bool(&r.PublishUpdates, "publication.publish.updates", false, "make the publication with updates, too: Debezium treats an UPDATE of the primary key as an event")
 	g.Bool(&r.Failover, "slot.failover", false, "let standbys keep a copy of the slot (PostgreSQL 17)")
 	g.Duration(&r.StatusInterval, "status.update.interval.ms", 10*time.Second, "longest pause between reports to the server", options.AtLeast(100*time.Millisecond), options.AtMost(30*time.Second))
 }

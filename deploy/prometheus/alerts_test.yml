@@ -259,7 +259,7 @@ tests:
           - exp_labels: { severity: warning, job: outbox-relay, instance: a, slot: s }
             exp_annotations:
               summary: The relay on a has made slot s
-              description: Right at a first start. At any other, events committed while there was no slot were not relayed.
+              description: Expected at the first start. Otherwise, events committed while there was no slot were not relayed.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
       - { eval_time: 70m, alertname: OutboxRelaySlotCreated }
 
@@ -361,7 +361,7 @@ tests:
           - exp_labels: { severity: warning, reason: slot }
             exp_annotations:
               summary: Passes of the pruner fail (slot)
-              description: More than three of the last half hour; what was not proven to be relayed was not deleted.
+              description: More than three passes failed in 30 minutes. Only rows that are proven to be relayed were deleted.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
       - { eval_time: 5h, alertname: OutboxPrunerRowsUnproven }
       - eval_time: 370m

@@ -14,7 +14,6 @@ import (
 
 // onlyInTheWAL are the cases of which a SELECT shows something else than the WAL, and what that is.
 var onlyInTheWAL = map[string]string{
-	"heartbeat-action":           "heartbeats",
 	"logical-message-outbox":     "messages",
 	"op-invalid-value":           "an UPDATE",
 	"op-key-change-toast-expand": "an UPDATE",

@@ -145,7 +145,7 @@ spec:
             severity: warning
           annotations:
             summary: The relay on {{ $labels.instance }} has made slot {{ $labels.slot }}
-            description: Right at a first start. At any other, events committed while there was no slot were not relayed.
+            description: Expected at the first start. Otherwise, events committed while there was no slot were not relayed.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
         - alert: OutboxRelayUpdatesIgnored
@@ -223,7 +223,7 @@ spec:
             severity: warning
           annotations:
             summary: Passes of the pruner fail ({{ $labels.reason }})
-            description: More than three of the last half hour; what was not proven to be relayed was not deleted.
+            description: More than three passes failed in 30 minutes. Only rows that are proven to be relayed were deleted.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
 
         - alert: OutboxPrunerRowsUnproven

@@ -134,11 +134,11 @@ func (im *importer) judgeBefore(l link) {
 	switch {
 	case !ok:
 	case len(seen) == 0:
-		im.notice(l.src, "the transform %s does not apply to the outbox tables; left aside", l.alias)
+		im.notice(l.src, "the transform %s does not apply to the outbox tables; ignored", l.alias)
 	case l.name == "Filter" && len(unseen) > 0:
 		im.leaveOut(l.src, seen, "the transform "+l.alias+" drops its rows")
 	case l.name == "RegexRouter" && !im.connector.has("predicates"):
-		im.notice(l.src, "the transform %s renames topics before the router, which names those of events anew; left aside", l.alias)
+		im.notice(l.src, "the transform %s renames topics before the router, which names those of events anew; ignored", l.alias)
 	default:
 		im.refuse(l.src, nil, "the transform %s (%s) stands before the router and changes what it sees; the relay has no such step", l.alias, l.class)
 	}
@@ -186,7 +186,7 @@ func (im *importer) judgeAfter(l link) map[string]string {
 	names, known := arguments[l.name]
 	switch {
 	case l.name == "ExtractNewRecordState":
-		im.notice(l.src, "the transform %s is left aside: %s", l.alias, unwrapReason)
+		im.notice(l.src, "the transform %s is ignored: %s", l.alias, unwrapReason)
 		return nil
 	case !known:
 		im.refuse(l.src, []string{router.TransformsOption}, "the transform %s (%s) changes records in a way that the relay does not know; it knows RegexRouter, DropHeaders and InsertHeader behind the router. "+

@@ -30,7 +30,7 @@ func TestChain(t *testing.T) {
 			`[{"headers":"a","type":"DropHeaders"},{"regex":"(.*)\\.v1","replacement":"$1","type":"RegexRouter"},{"header":"h","type":"InsertHeader","value.literal":"1"}]`},
 		{"Confluent Cloud", chained("outbox,r", "r.type", "io.confluent.connect.cloud.transforms.TopicRegexRouter", "r.regex", ".*", "r.replacement", "x"), `[{"regex":".*","replacement":"x","type":"RegexRouter"}]`},
 		{"group of the transform", chained("outbox,r", "r.type", "RegexRouter", "r.regex", "(?<a>.*)", "r.replacement", "${a}-x"), `[{"regex":"(?<a>.*)","replacement":"${a}-x","type":"RegexRouter"}]`},
-		{"unwrap", chained("outbox,u", "u.type", "io.debezium.transforms.ExtractNewRecordState", "u.drop.tombstones", "false"), "~the transform u is left aside"},
+		{"unwrap", chained("outbox,u", "u.type", "io.debezium.transforms.ExtractNewRecordState", "u.drop.tombstones", "false"), "~the transform u is ignored"},
 		{"regex before the router", chained("r,outbox", regex...), "~renames topics before the router"},
 		{"other before the router", chained("d,outbox", "d.type", "DropHeaders", "d.headers", "a"), "!stands before the router"},
 		{"unknown class", chained("outbox,x", "x.type", "com.example.X"), "!the transform x (com.example.X) changes records"},

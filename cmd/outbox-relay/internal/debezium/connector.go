@@ -184,7 +184,7 @@ func (im *importer) readOverride(o *Option, s setting) {
 // readTopicCreation turns Connect's creation of topics on, unless the worker has it off.
 func (im *importer) readTopicCreation(o *Option, s setting) {
 	if w, ok := im.worker.get("topic.creation.enable"); ok && strings.EqualFold(strings.TrimSpace(w.value), "false") {
-		im.notice(s.src, "the worker has topic.creation.enable=false (%s); left aside", w.src)
+		im.notice(s.src, "the worker has topic.creation.enable=false (%s); ignored", w.src)
 		return
 	}
 	im.emit(o, s)

@@ -163,7 +163,7 @@ func TestOneOfSeveralConnectors(t *testing.T) {
 	t.Parallel()
 	res := debezium.Import(files(`[{"name":"other","config":{"connector.class":"x"}},{"name":"c","config":` + with() + `}]`))
 	(&example{says: "…"}).check(t, res)
-	(&example{says: "~" + "other is left aside; c is taken"}).check(t, res)
+	(&example{says: "~" + "other is ignored; c is taken"}).check(t, res)
 
 	in := files(`[{"name":"c","config":` + with("slot.name", "one") + `},{"name":"d","config":` + with("slot.name", "two") + `}]`)
 	in.Connector = "d"

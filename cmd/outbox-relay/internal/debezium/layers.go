@@ -152,7 +152,7 @@ func (im *importer) merge(parts []part, chosen *part) {
 		case p == chosen, im.server && p.owner == server && !p.routes():
 			into = &whole
 		default:
-			im.notice(options.Source{}, "%s is left aside; %s is taken", p.name, chosen.name)
+			im.notice(options.Source{}, "%s is ignored; %s is taken", p.name, chosen.name)
 			continue
 		}
 		for _, s := range p.settings {

@@ -134,7 +134,7 @@ func (im *importer) judge(o *Option, s setting) {
 // rename puts an old name's value in the place of the new one, unless that is set.
 func (im *importer) rename(o *Option, s setting) {
 	if im.connector.has(o.NewName) || o.Scope == Router && im.router.options.has(o.NewName) {
-		im.notice(s.src, "the old name of %s (%s); left aside, because %s is set too", o.NewName, o.Reason, o.NewName)
+		im.notice(s.src, "the old name of %s (%s); ignored, because %s is set too", o.NewName, o.Reason, o.NewName)
 		return
 	}
 	im.notice(s.src, "the old name of %s (%s); taken for it", o.NewName, o.Reason)

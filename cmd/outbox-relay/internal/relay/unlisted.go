@@ -68,7 +68,7 @@ func (o *outboxes) judge(rel *schema.Relation, arrived time.Time) (problem error
 		return fmt.Errorf("outbox table %s has rows that the publication sent under the name of its partition %s, which table.include.list does not name; start with both names until they are relayed", root, rel), true
 	case suspect:
 		return fmt.Errorf("%s has new rows, the publication names it, and it has the columns of an outbox, but no list names it: "+
-			"name it in table.include.list, also if it is an outbox of another name or a partition; if it is none of this relay's, take it out of the publication", rel), true
+			"name it in table.include.list, also if it is an outbox of another name or a partition; if this relay should not send its rows, take it out of the publication", rel), true
 	}
 	return nil, o.looked.After(arrived)
 }
