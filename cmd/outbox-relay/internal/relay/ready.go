@@ -73,7 +73,7 @@ func (s *Status) notSending() string {
 	k, unacknowledged := &s.Kafka, s.unacknowledged()
 	retrying, unanswered := age(k.RetryingSince), age(k.OldestRequest)
 	switch {
-	case s.Registry != nil && age(s.Registry.Failing) > retryGrace: // first: the brokers get nothing because of it
+	case s.RegistryDown(): // first: the brokers get nothing because of it
 		return fmt.Sprintf("the schema registry %s has given no ids for %s: %s", s.Registry.Registry, age(s.Registry.Failing).Round(time.Second), s.Registry.LastError)
 	case !k.Connected && k.LastError != "":
 		return "the brokers are not reachable: " + k.LastError
@@ -92,6 +92,9 @@ func (s *Status) notSending() string {
 	}
 	return ""
 }
+
+// RegistryDown reports that events wait for the schema registry.
+func (s *Status) RegistryDown() bool { return s.Registry != nil && age(s.Registry.Failing) > retryGrace }
 
 // unacknowledged is how long events have been waiting for any acknowledgement at all.
 // While a backlog is worked off they are old, but acknowledgements are not.

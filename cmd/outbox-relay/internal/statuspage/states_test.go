@@ -11,6 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/router/registry"
 )
 
 // brokersGone is a relay that has had no answer from Kafka since then.
@@ -65,20 +66,23 @@ func TestWords(t *testing.T) {
 			brokersGone(v, now.Add(-72*time.Second))
 			v.Kafka.Connected, v.Lag, v.Unacked.Events = true, nil, 1
 		}, Bad, "Kafka does not acknowledge.", "Since 00:01:12 UTC, for 1 min 12 s. 1 event waits."},
+		{"registry gone", func(v *relay.Status) {
+			v.Kafka.Problem, v.Registry = "the schema registry has given no ids", &registry.Status{Failing: now.Add(-72 * time.Second)}
+		}, Bad, "The schema registry gives no ids.", "Since 00:01:12 UTC, for 1 min 12 s. 3 events wait."},
 		{"lost", slotLost, Bad, "The slot is lost.", "No more events can come from it."},
 		{"lost and ended", endedLost, Bad, "The slot is lost.", "The relay stopped with exit code 3. A restart does not help: a person must decide."},
 		{"a person", ended(3), Bad, "Stopped.", "The relay stopped with exit code 3. A restart does not help: a person must decide."},
 		{"configuration", ended(2), Bad, "Stopped.", "The relay stopped with exit code 2. The configuration must change; a restart alone does not help."},
 		{"broken off", ended(1), Bad, "Stopped.", "The relay stopped with exit code 1. Starting it again may help."},
-		{"stopped", ended(0), Wait, "Stopped.", "Everything that was read is acknowledged and confirmed. The slot keeps what comes after it."},
+		{"stopped", ended(0), Wait, "Stopped.", "Everything that was read is acknowledged and confirmed. New events wait in the database."},
 		{"stopping", func(v *relay.Status) { v.State, v.Unacked.Events = relay.PhaseStopping, 2 }, Wait, "Stopping.", "2 events wait."},
 		{"spare", func(v *relay.Status) {
 			v.State, v.WaitingForPID, v.WaitingForApp = relay.PhaseWaitingForSlot, 4711, "outbox-relay@a"
 		}, Wait, "Standing by.", "outbox-relay@a (pid 4711) relays the events. This relay takes over within seconds when that one ends."},
-		{"first connect", func(v *relay.Status) { v.State, v.NotStreaming = relay.PhaseConnecting, "refused" }, Wait, "Connecting to PostgreSQL.", "Events follow as soon as the slot is open."},
+		{"first connect", func(v *relay.Status) { v.State, v.NotStreaming = relay.PhaseConnecting, "refused" }, Wait, "Connecting to PostgreSQL.", "Events follow as soon as it answers."},
 		{"database gone", func(v *relay.Status) {
 			v.State, v.LostSince, v.LastError = relay.PhaseBackingOff, now.Add(-5*time.Second), "refused"
-		}, Bad, "No connection to PostgreSQL.", "Since 00:02:19 UTC, for 5.0 s. New events wait in the database; nothing is lost while the slot lives."},
+		}, Bad, "No connection to PostgreSQL.", "Since 00:02:19 UTC, for 5.0 s. New events wait in the database."},
 		{"silent", func(v *relay.Status) { v.Ready, v.NotStreaming = false, "PostgreSQL has sent nothing for 9s" }, Bad, "PostgreSQL is silent.", "3 events wait."},
 		{"snapshot", func(v *relay.Status) {
 			v.State, v.Progress = relay.PhaseSnapshot, &relay.Progress{Events: 1_200_000, EventsPerSecond: 55_000, SecondsLeft: 50.9}

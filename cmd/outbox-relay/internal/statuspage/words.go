@@ -43,7 +43,9 @@ func describe(v *relay.Status, now time.Time) Words {
 	case !v.LostSince.IsZero() && (v.State == relay.PhaseBackingOff || v.State == relay.PhaseConnecting):
 		return unconnected(v, now)
 	case v.State == relay.PhaseConnecting:
-		return Words{Tone: Wait, Title: "Connecting to PostgreSQL.", Detail: "Events follow as soon as the slot is open."}
+		return Words{Tone: Wait, Title: "Connecting to PostgreSQL.", Detail: "Events follow as soon as it answers."}
+	case v.RegistryDown():
+		return Words{Tone: Bad, Title: "The schema registry gives no ids.", Detail: since(v.Registry.Failing, now) + waitFor(v), Reason: v.Registry.LastError}
 	case v.Kafka.Problem != "":
 		return brokersDown(v, now)
 	case v.State == relay.PhaseSnapshot:
@@ -62,7 +64,7 @@ var endings = map[string]string{
 // ended is the last thing that the page says. The error says itself what to do.
 func ended(v *relay.Status) Words {
 	if v.ExitCode == daemon.OK {
-		return Words{Tone: Wait, Title: "Stopped.", Detail: "Everything that was read is acknowledged and confirmed. The slot keeps what comes after it."}
+		return Words{Tone: Wait, Title: "Stopped.", Detail: "Everything that was read is acknowledged and confirmed. New events wait in the database."}
 	}
 	advice := "Starting it again may help."
 	switch v.ExitCode {
@@ -96,7 +98,7 @@ func spare(v *relay.Status) Words {
 func unconnected(v *relay.Status, now time.Time) Words {
 	return Words{
 		Tone: Bad, Title: "No connection to PostgreSQL.", Reason: v.LastError,
-		Detail: since(v.LostSince, now) + "New events wait in the database; nothing is lost while the slot lives.",
+		Detail: since(v.LostSince, now) + "New events wait in the database.",
 	}
 }
 
