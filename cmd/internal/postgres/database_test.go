@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
@@ -30,6 +31,17 @@ func TestConnectionString(t *testing.T) {
 				t.Errorf("got %s@%s:%d/%s, or another password", c.User, c.Host, c.Port, c.Database)
 			}
 		})
+	}
+}
+
+// Only its words tell whether pgx's error quotes the string, and a new version may change them.
+func TestBrokenConnectionStringShowsNoPassword(t *testing.T) {
+	t.Parallel()
+	for _, url := range []string{"postgres://u:hunter%zz@h/d", "postgres://u:hunter/2@h/d", "host=h password=my hunter", "host=h password='hunter", "postgres://u:hunter@h/d?sslmode=wrong"} {
+		d := postgres.Database{URL: url}
+		if _, err := d.Connect(); err == nil || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%s: %v", url, err)
+		}
 	}
 }
 
