@@ -2,10 +2,14 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // sessionParameters pin what would otherwise depend on the server, the database
@@ -53,3 +57,73 @@ func Quote(parts ...string) string { return pgx.Identifier(parts).Sanitize() }
 
 // Literal makes a string constant of SQL, for statements that take no parameters.
 func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// BeginReading opens a transaction that sees one moment: that of an exported snapshot, or now.
+// Texts are those of the stream, also through a pooler. Rows come in the order in which they
+// are stored: no parallel workers, and no scan that joins another in its middle. Row security
+// would hide rows, so it is an error instead.
+func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
+	sql := []string{"BEGIN TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"}
+	if exported != "" {
+		sql = append(sql, "SET TRANSACTION SNAPSHOT "+Literal(exported))
+	}
+	sql = append(sql, PinSQL(map[string]string{
+		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
+		"transaction_timeout": "0", // which came with 17
+	}))
+	if _, err := conn.PgConn().Exec(ctx, strings.Join(sql, "; ")).ReadAll(); err != nil {
+		return fmt.Errorf("begin to read: %w", err)
+	}
+	return nil
+}
+
+// ReadRows hands on the rows that a query finds in a table, as text and one by one: neither
+// side collects them. The extended protocol takes one statement only, whatever a condition of
+// the operator's holds. do may keep nothing of what it is given.
+func ReadRows(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, sql string, do func([]schema.Datum) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result := conn.PgConn().ExecParams(ctx, sql, nil, nil, nil, nil)
+	values := make([]schema.Datum, len(rel.Columns))
+	for result.NextRow() {
+		for i, b := range result.Values() {
+			values[i] = schema.Datum{Kind: schema.Text, Bytes: b}
+			if b == nil {
+				values[i].Kind = schema.Null
+			}
+		}
+		if err := do(values); err != nil {
+			cancel()       // what is still coming must not be read to its end
+			result.Close() //nolint:errcheck // it says that it was canceled
+			return err
+		}
+	}
+	if _, err := result.Close(); err != nil {
+		return Reading(rel, err)
+	}
+	return nil
+}
+
+// ColumnsSQL names the columns as a SELECT takes them: the stream may have fewer than the table.
+func ColumnsSQL(rel *schema.Relation) string {
+	names := make([]string, len(rel.Columns))
+	for i := range rel.Columns {
+		names[i] = Quote(rel.Columns[i].Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Reading tells what a query for a table's rows has failed with. One that does not fit into
+// memory would have failed each later one too.
+func Reading(rel *schema.Relation, err error) error {
+	err = fmt.Errorf("read the rows of %s: %w", rel, err)
+	var long *pgproto3.ExceededMaxBodyLenErr
+	switch {
+	case errors.As(err, &long):
+		return human("row_too_large", fmt.Errorf("%w: a row has %d MB, and %d MB are the most that the relay takes. The last resort is to give it up: find it by octet_length(column::text), and delete it",
+			err, long.ActualBodyLen>>20, maxMessage>>20))
+	case Reason(err) == "privilege":
+		return fmt.Errorf("%w; if row-level security hides rows: let the role BYPASSRLS, or own the table", err)
+	}
+	return err
+}

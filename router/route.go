@@ -1,7 +1,9 @@
 package router
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -154,4 +156,168 @@ func (f *field) value(values []schema.Datum, rec *Record) (schema.Value, error) 
 		return v, &RowError{Column: f.name, Reason: "it cannot be read", Err: err}
 	}
 	return v, nil
+}
+
+// valueWriter turns the payload column into the record's value, by way of JSON
+// expansion and the envelope where they are asked for.
+type valueWriter struct {
+	payload   field
+	conv      schema.Converter
+	tombstone bool // route.tombstone.on.empty.payload
+	expander  *schema.Expander
+	interner  *schema.Interner
+	envelope  *envelope
+
+	// encoders are those that were bound before, by their schemas.
+	encoders map[*schema.Schema]*schema.Encoder
+}
+
+// maxEncoders bounds the encoders that are kept; what lies beyond is encoded
+// without.
+const maxEncoders = 10_000
+
+// plain reports whether the payload column alone makes the value.
+func (w *valueWriter) plain() bool { return w.expander == nil && w.envelope == nil }
+
+// write sets the record's value.
+func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) error {
+	if w.plain() && !w.tombstone {
+		var err error
+		rec.Value, err = w.payload.bytes(values, rec)
+		rec.ValueSchema = w.payload.enc.Registered()
+		return err
+	}
+	v, err := w.payload.value(values, rec)
+	if err != nil {
+		return err
+	}
+	s := w.payload.codec.Schema
+	if w.expander != nil {
+		s, v = w.expand(s, v, rec)
+	}
+	if w.tombstone && empty(v) {
+		rec.Value = nil
+		return nil
+	}
+	if w.envelope != nil {
+		if s, v, err = w.envelope.wrap(s, v, routed, values, rec); err != nil {
+			return err
+		}
+	}
+	if err = w.encode(s, v, rec); err != nil {
+		return &RowError{Column: w.payload.name, Reason: "it cannot be written", Err: err}
+	}
+	return nil
+}
+
+// expand infers a schema for a JSON payload. If there is none, the text is sent
+// as it is, and the record says so.
+func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*schema.Schema, schema.Value) {
+	switch {
+	case v.IsNull():
+		return s, v
+	case v.Type != schema.TypeString:
+		rec.Unexpanded = schema.NotText
+		return s, v
+	}
+	inferred, expanded, why := w.expander.Expand(v.Bytes)
+	if rec.Unexpanded = why; why != "" {
+		return s, v
+	}
+	return w.interner.Intern(inferred), expanded
+}
+
+func (w *valueWriter) encode(s *schema.Schema, v schema.Value, rec *Record) (err error) {
+	enc := w.encoders[s]
+	if enc == nil {
+		if enc, err = w.conv.Bind(s); err != nil {
+			return err
+		}
+		if len(w.encoders) < maxEncoders {
+			w.encoders[s] = enc
+		}
+	}
+	rec.Value, rec.scratch, err = enc.Encode(v, rec.scratch)
+	rec.ValueSchema = enc.Registered()
+	return err
+}
+
+// empty is Debezium's test for a tombstone: null, or a string of which Java's
+// trim leaves nothing. Empty bytes are not empty.
+func empty(v schema.Value) bool {
+	return v.IsNull() || v.Type == schema.TypeString && len(bytes.TrimLeftFunc(v.Bytes, javaBlank)) == 0
+}
+
+// oldKeyHeader is Debezium's header with the key that a row had before an UPDATE
+// changed it.
+const oldKeyHeader = "__debezium.oldkey"
+
+// keyWriter writes a table's key, a structure of the columns of its primary key,
+// as a header.
+type keyWriter struct {
+	fields []field
+	enc    *schema.Encoder
+	items  []schema.Value
+}
+
+// RouteRekeyed is Route for a row whose primary key an UPDATE changed: Debezium
+// sends it as a new event, with the old key in a header before all others. before
+// has one Datum for each column, of which only those of the key are read.
+func (p *Plan) RouteRekeyed(before, values []schema.Datum, nowMs int64, rec *Record) error {
+	if err := p.Route(values, nowMs, rec); err != nil {
+		return err
+	}
+	if len(before) != len(p.rel.Columns) {
+		return fmt.Errorf("route a changed row of %s: its old key has %d values for %d columns", p.rel, len(before), len(p.rel.Columns))
+	}
+	if p.oldKey == nil {
+		w, err := p.bindKey()
+		if err != nil {
+			return err
+		}
+		p.oldKey = w
+	}
+	key, err := p.oldKey.bytes(before, rec)
+	if err != nil {
+		return err
+	}
+	rec.Headers = slices.Insert(rec.Headers, 0, Header{Key: oldKeyHeader, Value: key})
+	return nil
+}
+
+// bindKey prepares the table's key. It is done at the first need: hardly any
+// outbox is ever updated.
+func (p *Plan) bindKey() (*keyWriter, error) {
+	s := &schema.Schema{Type: schema.TypeStruct, Name: p.settings.schemaName(p.rel) + ".Key"}
+	w := &keyWriter{}
+	for _, i := range p.rel.PrimaryKey() {
+		codec, err := schema.Bind(&p.rel.Columns[i], p.settings.Types)
+		if err != nil {
+			return nil, err
+		}
+		w.fields = append(w.fields, field{index: i, name: p.rel.Columns[i].Name, codec: codec})
+		s.Fields = append(s.Fields, schema.Field{Name: p.rel.Columns[i].Name, Schema: codec.Schema})
+	}
+	var err error
+	if w.enc, err = p.settings.HeaderConverter.Bind(s); err != nil {
+		return nil, fmt.Errorf("table %s: header %s: %w", p.rel, oldKeyHeader, err)
+	}
+	return w, nil
+}
+
+func (w *keyWriter) bytes(before []schema.Datum, rec *Record) ([]byte, error) {
+	w.items = w.items[:0]
+	for i := range w.fields {
+		v, err := w.fields[i].value(before, rec)
+		if err != nil {
+			return nil, err
+		}
+		w.items = append(w.items, v)
+	}
+	out, scratch, err := w.enc.Encode(schema.Value{Type: schema.TypeStruct, Items: w.items}, rec.scratch)
+	rec.scratch = scratch
+	if err != nil {
+		return nil, &RowError{Column: w.fields[0].name, Reason: "the old key cannot be written", Err: err}
+	}
+	return out, nil
 }

@@ -4,9 +4,21 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // version is stamped by the linker.
@@ -28,4 +40,44 @@ func run(ctx context.Context, p daemon.Process) error {
 		return daemon.Configuration(err)
 	}
 	return serve(ctx, p, s)
+}
+
+// serve prunes until ctx is done, once, or until it cannot go on.
+func serve(ctx context.Context, p daemon.Process, s *settings) error {
+	log := logging.New(p.Stderr, s.log)
+	reg := buildinfo.Registry(prune.Namespace, buildinfo.Version(version))
+	pruner := s.build(reg, log, p)
+	if s.prune.Once {
+		err := pruner.Run(ctx)
+		if errors.Is(err, context.Canceled) { // a signal has ended it, whatever statement was under way
+			err = fmt.Errorf("the pass was broken off; what it has deleted was proven: %w", context.Cause(ctx))
+		}
+		return finish(log, err)
+	}
+	s.web.Ready, s.web.Status, s.web.Log = pruner.Ready, func(*http.Request) any { return pruner.Status() }, log
+	server := web.New(s.web, reg)
+	if err := server.Listen(ctx); err != nil {
+		return daemon.Configuration(err)
+	}
+	log.Info().Str("version", buildinfo.Version(version)).Str("database", s.database.Name()).Str("listen", server.Addr()).Msg(program + " started")
+	return finish(log, server.Together(ctx, p.Env, pruner.Run))
+}
+
+// build makes the pruner of the settings.
+func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, p daemon.Process) *prune.Pruner {
+	config := s.prune
+	dial := replication.Config{ApplicationName: postgres.ApplicationName(program), Connect: func() (*pgx.ConnConfig, error) { return s.database.Connect() }}
+	config.Connect = dial.Dial
+	config.Metrics = prune.NewMetrics(reg)
+	config.Log, config.Out = log, p.Stdout
+	return prune.New(config)
+}
+
+// finish tells an error with its exit code.
+func finish(log zerolog.Logger, err error) error {
+	if err == nil {
+		return nil
+	}
+	log.Error().Err(err).Int("exit_code", daemon.Code(err)).Msg("pruner stopped")
+	return daemon.Reported(err)
 }

@@ -5,9 +5,22 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"runtime/debug"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/otlp"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/statuspage"
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // version is stamped by the linker.
@@ -36,4 +49,85 @@ func run(ctx context.Context, p daemon.Process) error {
 		return s.runResend(ctx, p)
 	}
 	return serve(ctx, p, s, set.Effective())
+}
+
+// serve runs the daemon until ctx is done or it cannot go on.
+func serve(ctx context.Context, p daemon.Process, s *settings, effective []options.Setting) error {
+	build, recent := buildinfo.Version(version), &logging.Recent{}
+	log := logging.New(p.Stderr, s.log, recent)
+	reg := buildinfo.Registry("outbox_relay", build)
+	slot := s.relay.Replication.Slot
+	tracer, err := otlp.FromEnv(p.Env, slot, log)
+	if err != nil { // the variables are often set for many programs
+		log.Warn().Err(err).Msg("no spans are sent to OpenTelemetry")
+	}
+	producer, feed, err := s.build(reg, log, tracer)
+	if err != nil {
+		return daemon.Configuration(err)
+	}
+	defer producer.Close() //nolint:errcheck // everything sent was acknowledged or will be sent again
+	page := statuspage.New(statuspage.Config{
+		Status: feed.Status, Log: recent, Version: build, PProf: s.web.PProf,
+		Slot: slot, Database: s.database.Name(), Brokers: s.kafka.BootstrapServers, Options: effective,
+	})
+	s.web.Ready, s.web.Status, s.web.FrontPage, s.web.Log = feed.Ready, page.Status, page, log
+	server := web.New(s.web, reg)
+	if err := server.Listen(ctx); err != nil {
+		return daemon.Configuration(err)
+	}
+	tellExposed(log, effective)
+	log.Info().Str("version", build).Str("database", s.database.Name()).Str("slot", slot).Str("publication", s.relay.Replication.Publication).
+		Stringer("tables", s.relay.Replication.Tables).Strs("brokers", s.kafka.BootstrapServers).Str("listen", server.Addr()).Msg("outbox-relay started")
+	run := func(ctx context.Context) error {
+		err := feed.Run(ctx)
+		page.Linger()
+		return err
+	}
+	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run); err != nil {
+		code := relay.ExitCode(err)
+		log.Error().Err(err).Int("exit_code", code).Msg("relay stopped")
+		return daemon.Reported(&daemon.ExitError{Code: code, Err: err})
+	}
+	return nil
+}
+
+// build makes the relay of the settings, and its producer.
+func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, tracer *otlp.Tracer) (*kafka.Producer, *relay.Relay, error) {
+	metrics := relay.NewMetrics(reg, s.relay.Replication.Slot)
+	metrics.Limit(s.maxTopics)
+	config, err := s.complete(log, metrics)
+	if err != nil {
+		return nil, nil, err
+	}
+	if config.Producer, err = kafka.New(s.kafka, log, metrics); err != nil {
+		return nil, nil, err
+	}
+	config.Tracer = tracer
+	s.imported.tell(log)
+	limitMemory(s.relay.Limits.Bytes)
+	return config.Producer, relay.New(config), nil
+}
+
+// complete is what a relay is made of, but for its producer. A check looks at the same.
+func (s *settings) complete(log zerolog.Logger, metrics *relay.Metrics) (relay.Config, error) {
+	config := s.relay
+	var errRouter, errRegistry error
+	config.Router, errRouter = router.New(s.router)
+	config.Registry, errRegistry = s.registry(log, metrics.Schemas)
+	after, errTransforms := s.transforms()
+	if after != nil {
+		config.After = after.Apply
+	}
+	config.Replication, config.Polling = s.connection(), s.polls()
+	config.Metrics, config.Log, config.Database, config.Brokers = metrics, log, s.database.Name(), s.kafka.BootstrapServers
+	return config, errors.Join(errRouter, errRegistry, errTransforms)
+}
+
+// limitMemory keeps the garbage collector from letting the heap double: what is
+// in flight is reused, so the garbage beside it is small. GOMEMLIMIT, if set,
+// has the last word.
+func limitMemory(queue int) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(int64(queue) + 24<<20)
+	}
 }

@@ -2,6 +2,10 @@ package options
 
 import (
 	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -73,4 +77,65 @@ func SplitList(s string) []string {
 		}
 	}
 	return out
+}
+
+// Secret declares an option for a secret that is shown nowhere, and its twin NAME.file for a file that holds it and is read
+// at each use, so that a rotated secret is found. dst stays nil without either. what names the secret in the help.
+func (g *Group) Secret(dst *func() (string, error), name, what string) {
+	file := name + ".file"
+	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{func(o *Option) { o.show = hide }})
+	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, nil)
+	g.set.Rule(func() error {
+		text, path := g.set.option(name).text, g.set.option(file).text
+		*dst = nil
+		switch {
+		case text != "" && path != "":
+			return fmt.Errorf("%s and %s: give one of the two", name, file)
+		case text != "":
+			*dst = func() (string, error) { return text, nil }
+		case path != "":
+			*dst = func() (string, error) { return readSecret(file, path) }
+		}
+		return nil
+	}, name, file)
+}
+
+// hide shows that there is a secret, and nothing else.
+func hide(secret string) string {
+	if secret == "" {
+		return ""
+	}
+	return "***"
+}
+
+// Address is for a URL or a connection string, which may hold a password: it is shown only if there clearly is none.
+func Address() Attr {
+	return func(o *Option) {
+		o.show = func(text string) string {
+			plain, err := url.QueryUnescape(text)
+			if err == nil && address.MatchString(plain) && !secretInside.MatchString(plain) {
+				return text
+			}
+			return hide(text)
+		}
+	}
+}
+
+var (
+	address      = regexp.MustCompile(`^\s*[A-Za-z][\w+.-]*(://|\s*=)`)
+	secretInside = regexp.MustCompile(`(?is)://.*:.*@|(passw|secret|token)[\w.]*\s*=`)
+)
+
+// readSecret returns the content of an option's file less one newline at its end, which editors and echo put there. An empty
+// file is an error: it is more likely a mount that went wrong than an empty password.
+func readSecret(option, path string) (string, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("-%s: %w", option, err)
+	}
+	secret := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
+	if secret == "" {
+		return "", fmt.Errorf("-%s: %s is empty", option, path)
+	}
+	return secret, nil
 }

@@ -7,8 +7,12 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -78,4 +82,130 @@ func LongWriter(ctx context.Context, conn *pgx.Conn, age time.Duration) (who str
 		return "", fmt.Errorf("look for the oldest transaction: %w", err)
 	}
 	return who, nil
+}
+
+// Name is that of a table, with its schema.
+type Name struct{ Schema, Table string }
+
+// tableName is a name with or without its schema. A part in double quotes may have a dot in it.
+var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|([^".]+))$`)
+
+// ParseName reads schema.table, or table alone for the schema public. The parts are taken as they are.
+func ParseName(text string) (Name, error) {
+	m := tableName.FindStringSubmatch(strings.TrimSpace(text))
+	if m == nil {
+		return Name{}, errors.New("is not a table's name like schema.table; a part with a dot in it is in double quotes")
+	}
+	return Name{cmp.Or(m[1]+m[2], "public"), m[3] + m[4]}, nil
+}
+
+// String is schema.table, for messages.
+func (n Name) String() string { return n.Schema + "." + n.Table }
+
+// SQL is the name as an identifier.
+func (n Name) SQL() string { return replication.Quote(n.Schema, n.Table) }
+
+// Table is a table that is pruned.
+type Table struct {
+	Name
+	OID         uint32
+	Partitioned bool // it has partitions
+	Partition   bool // it is one
+}
+
+// ReadTable looks a table up and refuses one that cannot be pruned, by whatever role.
+func ReadTable(ctx context.Context, conn *pgx.Conn, name Name) (*Table, error) {
+	t := &Table{Name: name}
+	var kind string
+	var children bool
+	err := conn.QueryRow(ctx, `SELECT c.oid, c.relkind::text, c.relispartition, c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits i WHERE i.inhparent = c.oid)
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = $1 AND c.relname = $2`,
+		name.Schema, name.Table).Scan(&t.OID, &kind, &t.Partition, &children)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil, replication.Configuration.Problem("no_table", "table %s does not exist in database %q; name it as schema.table with -table.include.list", name, conn.Config().Database)
+	case err != nil:
+		return nil, fmt.Errorf("look up table %s: %w", name, err)
+	case kind != "r" && kind != "p":
+		return nil, replication.Configuration.Problem("table_kind", "%s is not a table", name)
+	case children:
+		return nil, replication.Configuration.Problem("table_kind", "%s has tables that inherit from it, which is not supported; use partitions", name)
+	}
+	t.Partitioned = kind == "p"
+	return t, t.checkPrivileges(ctx, conn)
+}
+
+// checkPrivileges reports what this role lacks. It must see every row: one that a policy hides would be kept without a word.
+func (t *Table) checkPrivileges(ctx context.Context, conn *pgx.Conn) error {
+	var granted, hidden bool
+	err := conn.QueryRow(ctx, `SELECT has_schema_privilege($1::text, 'USAGE') AND has_table_privilege($2::oid, 'SELECT') AND has_table_privilege($2::oid, 'DELETE'), row_security_active($2::oid)`,
+		t.Schema, t.OID).Scan(&granted, &hidden)
+	user := replication.Quote(conn.Config().User)
+	switch {
+	case err != nil:
+		return fmt.Errorf("look up the privileges on %s: %w", t.Name, err)
+	case !granted:
+		return replication.Configuration.Problem("privilege", "this role may not prune %s; run: GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT, DELETE ON %s TO %s", t.Name, replication.Quote(t.Schema), user, t.SQL(), user)
+	case hidden:
+		return replication.Configuration.Problem("privilege", "row-level security may hide rows of %s from this role; run: ALTER ROLE %s BYPASSRLS", t.Name, user)
+	}
+	return nil
+}
+
+// leavesSQL walks from each leaf up to the table, which is its own leaf if it is not partitioned.
+const leavesSQL = `WITH RECURSIVE up(leaf, rel, print, ground) AS (
+		SELECT c.oid, c.oid, '', '' FROM pg_catalog.pg_class c WHERE c.relkind <> 'p' AND (c.oid = $1 OR c.oid IN (SELECT relid FROM pg_catalog.pg_partition_tree($1::oid::regclass)))
+	UNION ALL
+		SELECT up.leaf, i.inhparent, up.print || i.inhparent || '/' || i.xmin::text || ' ', up.ground || 'c' || c.xmin::text || '/' || n.xmin::text || ' '
+		FROM up JOIN pg_catalog.pg_inherits i ON i.inhrelid = up.rel
+		JOIN pg_catalog.pg_class c ON c.oid = up.rel JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+		WHERE up.rel <> $1
+	)
+	SELECT up.leaf, n.nspname::text, c.relname::text, c.relkind::text || c.relpersistence::text, up.print, up.ground, coalesce(pg_catalog.pg_relation_filenode(up.leaf), 0)
+	FROM up JOIN pg_catalog.pg_class c ON c.oid = up.leaf JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+	WHERE up.rel = $1`
+
+// Leaves returns the relations that hold the table's rows: itself, or its partitions that have none of their own. One
+// whose rows do not go through the WAL is an error.
+func (t *Table) Leaves(ctx context.Context, conn *pgx.Conn) (map[uint32]proof.Leaf, error) {
+	leaves := map[uint32]proof.Leaf{}
+	var oid uint32
+	var name Name
+	var kind string
+	var leaf proof.Leaf
+	var unlogged error
+	err := replication.EachRow(ctx, conn, []any{&oid, &name.Schema, &name.Table, &kind, &leaf.Print, &leaf.Ground, &leaf.Node}, func() error {
+		if unlogged == nil {
+			unlogged = checkLogged(name, kind)
+		}
+		leaf.Print += fmt.Sprint("node ", leaf.Node)
+		leaves[oid] = leaf
+		return nil
+	}, leavesSQL, t.OID)
+	if err != nil {
+		return nil, fmt.Errorf("look up what holds the rows of %s: %w", t.Name, err)
+	}
+	return leaves, unlogged
+}
+
+// checkLogged refuses a relation whose rows are in no WAL. kind is relkind and relpersistence.
+func checkLogged(name Name, kind string) error {
+	switch kind {
+	case "rp":
+		return nil
+	case "fp":
+		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; take it out of the table first (ALTER TABLE … DETACH PARTITION)", name)
+	case "ru":
+		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; relay by other means what is in it, then run: ALTER TABLE %s SET LOGGED", name, name.SQL())
+	}
+	return replication.Configuration.Problem("table_kind", "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
+}
+
+// Pages is how many pages the largest of some tables has.
+func Pages(ctx context.Context, conn *pgx.Conn, tables []uint32) (pages int, err error) {
+	err = conn.QueryRow(ctx, `SELECT coalesce(max(pg_catalog.pg_relation_size(t::regclass)) / current_setting('block_size')::int8, 0) FROM unnest($1::oid[]) t`, tables).Scan(&pages)
+	if err != nil {
+		return 0, fmt.Errorf("ask for the size of tables: %w", err)
+	}
+	return pages, nil
 }

@@ -1,6 +1,8 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestParseName(t *testing.T) {
 	t.Parallel()
