@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pglogrepl"
@@ -33,10 +34,12 @@ func (k *keeper) Insert(_ *schema.Relation, values []schema.Datum) error {
 	return nil
 }
 
-// created is the other source's Reporter, of which a first start calls one method.
+// created is the other source's Reporter, with what a first start calls. It may wait for the transactions of other tests.
 type created struct{ start.Reporter }
 
 func (created) SlotCreated(string, pglogrepl.LSN, int64) {}
+
+func (created) WaitingForTransaction(int32, string, string, time.Duration) {}
 
 // TestSameAsWAL reads rows of every kind of type through both sources, in a database
 // whose settings change the text of most.
