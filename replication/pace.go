@@ -93,26 +93,36 @@ func (p *pace) judge(rate float64) {
 }
 
 const (
-	// pulseInterval is the least time between two reads of a live stream in which so many small
-	// transactions come that a read for each would cost twice the processor time.
-	pulseInterval = time.Millisecond
-	// pulseMemory is how many reads tell how often data comes.
-	pulseMemory = 8
+	// pulseInterval is the least time between two reads of a busy live stream. Half of it is
+	// added to an event's way.
+	pulseInterval = 1500 * time.Microsecond
+	// busyGap is the time between two commits below which a stream is busy: a read for each
+	// would cost twice the processor time.
+	busyGap = pulseInterval / 2
+	// pulseMemory is how many transactions tell how often they come.
+	pulseMemory = 32
 )
 
 // pulse spares the reader of a live stream from waking up for each transaction when many come.
-// It adds half of pulseInterval to an event's way.
+// It goes by their commits: one transaction may take several reads.
 type pulse struct {
-	every time.Duration // between two reads, lately
-	last  time.Time
+	rush time.Duration // by how much commits followed each other faster than busyGap, lately
+	last time.Time
+}
+
+// note is told when the transaction at hand was committed, once or more often.
+func (p *pulse) note(commit time.Time) {
+	if commit.Equal(p.last) {
+		return
+	}
+	gap := min(max(commit.Sub(p.last), 0), pulseMemory*busyGap) // an idle hour is soon forgotten
+	p.rush += (busyGap - gap - p.rush) / pulseMemory
+	p.last = commit
 }
 
 // rest tells how long to wait before the next read. The last one was at read.
 func (p *pulse) rest(now, read time.Time) time.Duration {
-	gap := min(read.Sub(p.last), 10*pulseInterval) // an idle hour is soon forgotten
-	p.last = read
-	p.every += (gap - p.every) / pulseMemory
-	if p.every > pulseInterval*3/2 {
+	if p.rush <= 0 {
 		return 0
 	}
 	return pulseInterval - now.Sub(read)

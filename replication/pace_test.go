@@ -68,7 +68,7 @@ func (m *machine) wantGood(t *testing.T, p *pace) {
 	}
 }
 
-// Reads of a live stream are a millisecond apart while many transactions come, and at once while few do.
+// Reads of a live stream are a moment apart while many transactions come, and at once while few do.
 func TestManySmallTransactionsAreReadTogether(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -79,8 +79,11 @@ func TestManySmallTransactionsAreReadTogether(t *testing.T) {
 		now := time.Unix(1, 0)
 		rested := time.Duration(0)
 		for range 100 {
-			rested = max(0, p.rest(now.Add(10*time.Microsecond), now))
-			now = now.Add(rested).Truncate(tt.every).Add(tt.every) // the next one
+			now = now.Add(tt.every)
+			for range 3 { // its begin, its row and its commit may each come alone
+				p.note(now)
+				rested = max(0, p.rest(now.Add(10*time.Microsecond), now))
+			}
 		}
 		if rests := rested > 0; rests != tt.rests || rested > pulseInterval {
 			t.Errorf("one every %v: the reader rests for %v", tt.every, rested)

@@ -7,27 +7,32 @@ import (
 	"os"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// socket is a connection that can be silenced: what arrives then wakes nobody.
+// socket is a connection whose reader can sleep: what arrives then wakes nobody.
 //
 // The runtime watches every socket, and one of its threads wakes up for each message, also
 // while no goroutine reads. With the server's many small ones that costs more than to read
 // them. So this socket is watched by an epoll of its own, in which it can be passed over, and
-// the runtime watches that.
+// the runtime watches that. The timer is the kernel's, because the runtime's last a millisecond
+// at least, in which a Unix socket runs full.
 type socket struct {
 	net.Conn // closed; it knows the addresses
 	data     *os.File
 	fd       int // of data; to be used by functions of wait only
 	watch    *os.File
 	wait     syscall.RawConn // for watch; while one of its functions runs, nothing is closed
+	silent   bool            // watch passes data over
+	timer    *os.File
+	alarm    syscall.RawConn // for timer
 
 	// One read: functions are kept because they would be allocated at each.
 	buf     []byte
 	n       int
-	err     error
+	err     syscall.Errno
 	attempt func(uintptr) bool
 }
 
@@ -57,9 +62,12 @@ func (s *socket) open(conn uintptr) error {
 	if err != nil {
 		return err
 	}
+	timer, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
+	if err != nil {
+		return errors.Join(err, unix.Close(epoll))
+	}
 	if s.fd, err = unix.FcntlInt(conn, unix.F_DUPFD_CLOEXEC, 0); err != nil {
-		unix.Close(epoll) //nolint:errcheck // it was never used
-		return err
+		return errors.Join(err, unix.Close(epoll), unix.Close(timer))
 	}
 	timeout := unix.NsecToTimeval(writeTimeout.Nanoseconds())
 	err = errors.Join(
@@ -69,6 +77,10 @@ func (s *socket) open(conn uintptr) error {
 		unix.SetNonblock(s.fd, false),
 	)
 	s.data, s.watch = os.NewFile(uintptr(s.fd), "socket"), os.NewFile(uintptr(epoll), "epoll")
+	s.timer = os.NewFile(uintptr(timer), "timer")
+	if err == nil {
+		s.alarm, err = s.timer.SyscallConn()
+	}
 	if err == nil {
 		s.wait, err = s.watch.SyscallConn()
 	}
@@ -78,8 +90,22 @@ func (s *socket) open(conn uintptr) error {
 	return err
 }
 
+// sleep waits for a time above zero. What arrives wakes nobody until a read finds nothing.
+func (s *socket) sleep(pause time.Duration) {
+	s.silence(true)
+	set := false
+	s.alarm.Read(func(timer uintptr) (over bool) { //nolint:errcheck // a closed connection fails at the next read
+		over, set = set, true
+		return over || unix.TimerfdSettime(int(timer), 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(pause.Nanoseconds())}, nil) != nil
+	})
+}
+
 // silence says whether what arrives wakes nobody.
 func (s *socket) silence(on bool) {
+	if on == s.silent {
+		return
+	}
+	s.silent = on
 	event := unix.EpollEvent{Events: unix.EPOLLIN}
 	if on {
 		event.Events = 0
@@ -95,7 +121,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	if err := s.wait.Read(s.attempt); err != nil {
 		return 0, err // the deadline, or it is closed
 	}
-	if s.err != nil {
+	if s.err != 0 {
 		return 0, &net.OpError{Op: "read", Net: s.RemoteAddr().Network(), Addr: s.RemoteAddr(), Err: os.NewSyscallError("recv", s.err)}
 	}
 	if s.n == 0 {
@@ -104,10 +130,15 @@ func (s *socket) Read(p []byte) (int, error) {
 	return s.n, nil
 }
 
-// receive reads what is there, and reports whether that is an answer.
+// receive reads what is there, and reports whether that is an answer. The call cannot block, so
+// the runtime is not told of it: it would wake a thread to keep an eye on it.
 func (s *socket) receive(uintptr) bool {
 	for s.err = unix.EINTR; s.err == unix.EINTR; {
-		s.n, _, s.err = unix.Recvfrom(s.fd, s.buf, unix.MSG_DONTWAIT)
+		n, _, err := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))), uintptr(len(s.buf)), unix.MSG_DONTWAIT, 0, 0)
+		s.n, s.err = int(n), err
+	}
+	if s.err == unix.EAGAIN {
+		s.silence(false)
 	}
 	return s.err != unix.EAGAIN
 }
@@ -117,7 +148,7 @@ func (s *socket) receive(uintptr) bool {
 func (s *socket) Write(p []byte) (int, error) { return s.data.Write(p) }
 
 // Close implements net.Conn.
-func (s *socket) Close() error { return errors.Join(s.watch.Close(), s.data.Close()) }
+func (s *socket) Close() error { return errors.Join(s.watch.Close(), s.data.Close(), s.timer.Close()) }
 
 // SetReadDeadline implements net.Conn.
 func (s *socket) SetReadDeadline(t time.Time) error { return s.watch.SetReadDeadline(t) }

@@ -136,8 +136,7 @@ func (s *Stream) receive(h Handler) (due bool, err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return true, nil
 	}
-	var tooLong *pgproto3.ExceededMaxBodyLenErr
-	if errors.As(err, &tooLong) {
+	if tooLong, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok { // errors.As would allocate for each message
 		return false, s.long(tooLong.ActualBodyLen)
 	}
 	if err != nil {
@@ -180,8 +179,8 @@ func (s *Stream) copyData(data []byte, h Handler) error {
 		s.dec.sent = binary.BigEndian.Uint64(data[17:])
 		err := s.dec.Decode(data[xlogHeader:], h)
 		s.wire.behind = s.dec.age(s.dec.begin.CommitTime) > behindAfter
-		var malformed *MalformedError
-		if errors.As(err, &malformed) {
+		s.wire.pulse.note(s.dec.begin.CommitTime)
+		if _, malformed := errors.AsType[*MalformedError](err); malformed {
 			return human("protocol", fmt.Errorf("read from slot %q near %s: %w", s.slot, s.received, err))
 		}
 		if err == nil {

@@ -34,9 +34,8 @@ type wire struct {
 	wait     func()
 	pace     *pace
 	pulse    pulse
-	full     int  // a read of so many bytes shows that more is waiting, and that no pause is needed
-	behind   bool // set by the owner
-	timer    *time.Timer
+	full     int                       // a read of so many bytes shows that more is waiting, and that no pause is needed
+	behind   bool                      // set by the owner
 	last     atomic.Pointer[time.Time] // when data last arrived
 	feed     feed                      // what comes of it, above TLS
 }
@@ -93,33 +92,26 @@ func (w *wire) pause() {
 	now := time.Now()
 	if !w.behind {
 		w.pace.forget()
-		w.sleep(w.pulse.rest(now, w.lastData()))
-		return
 	}
-	if w.to < w.full { // else the last read did not empty the socket's buffer, or the walsender's
+	switch {
+	case w.to >= w.full: // the last read did not empty the socket's buffer, or the walsender's
+	case w.behind:
 		w.sleep(w.pace.pause(now))
+	default:
+		w.sleep(w.pulse.rest(now, w.lastData()))
 	}
 }
 
-// sleep waits, and what arrives meanwhile wakes nobody.
+// sleep leaves the waiting to the socket, if it has a cheaper way.
 func (w *wire) sleep(pause time.Duration) {
 	if pause <= 0 {
 		return
 	}
-	w.silence(true)
-	defer w.silence(false)
-	if w.timer == nil {
-		w.timer = time.NewTimer(pause)
-	} else {
-		w.timer.Reset(pause)
+	if s, ok := w.Conn.(interface{ sleep(time.Duration) }); ok {
+		s.sleep(pause)
+		return
 	}
-	<-w.timer.C
-}
-
-func (w *wire) silence(on bool) {
-	if s, ok := w.Conn.(interface{ silence(bool) }); ok {
-		s.silence(on)
-	}
+	<-time.After(pause)
 }
 
 // loopbackBuffer is the receive buffer of a connection within the host, where nothing
