@@ -79,7 +79,8 @@ func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
 	defer after(ctx, interrupt)()
 	defer after(stop, interrupt)()
 	for {
-		if err := s.arm(); err != nil {
+		resting := s.sent == s.received
+		if err := s.arm(resting); err != nil {
 			return err
 		}
 		for due := false; !due; {
@@ -91,7 +92,10 @@ func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
 				return nil
 			}
 			var err error
-			if due, err = s.receive(h); err != nil {
+			if due, err = s.receive(h); err == nil && resting && !due {
+				resting, err = false, s.arm(false)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -117,9 +121,14 @@ func after(ctx context.Context, f func()) (release func()) {
 }
 
 // arm sets the time of the next tick. Reads that would wait longer fail with a
-// timeout, after which protocol and TLS go on where they were.
-func (s *Stream) arm() error {
-	if err := s.conn.Conn().SetReadDeadline(time.Now().Add(tickEvery)); err != nil {
+// timeout, after which protocol and TLS go on where they were. A stream rests while
+// all is confirmed: it only has to keep the connection alive.
+func (s *Stream) arm(resting bool) error {
+	next := tickEvery
+	if resting {
+		next = max(next, min(s.interval, s.cfg.Silence)/10)
+	}
+	if err := s.conn.Conn().SetReadDeadline(time.Now().Add(next)); err != nil {
 		return fmt.Errorf("read from slot %q: %w", s.slot, err)
 	}
 	return nil

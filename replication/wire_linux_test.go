@@ -37,10 +37,14 @@ func TestSocket(t *testing.T) {
 				if _, err := io.WriteString(there, "answer"); err != nil {
 					t.Fatal(err)
 				}
-				s.silence(false)
+				s.sleep(100 * time.Microsecond)
 				if n, err := s.Read(buf); err != nil || string(buf[:n]) != "answer" {
 					t.Fatalf("read %q, %v", buf[:n], err)
 				}
+			}
+			time.AfterFunc(10*time.Millisecond, func() { io.WriteString(there, "late") }) //nolint:errcheck // the read would not end
+			if n, err := s.Read(buf); err != nil || string(buf[:n]) != "late" {
+				t.Fatalf("what came after a sleep: %q, %v", buf[:n], err)
 			}
 			waiting := time.AfterFunc(20*time.Millisecond, func() { s.SetReadDeadline(time.Unix(1, 0)) }) //nolint:errcheck // the read would not end
 			defer waiting.Stop()
