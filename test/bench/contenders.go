@@ -63,14 +63,10 @@ func (l *lab) readers() []contender {
 		list = append(list, contender{name: nameReceive, ends: true, start: l.startReceive})
 	}
 	list = append(list, contender{name: nameReader, ends: true, start: l.startFloor(floor.Reader)}, l.both())
-	return append(list, l.producers()...)
+	return append(list, contender{name: nameProducer, ends: true, start: l.startFloor(floor.Producer)})
 }
 
 func (l *lab) both() contender { return contender{name: nameBoth, start: l.startFloor(floor.Relay)} }
-
-func (l *lab) producers() []contender {
-	return []contender{{name: nameProducer, ends: true, start: l.startFloor(floor.Producer)}}
-}
 
 func (l *lab) everybody() []contender {
 	return append(l.readers(), l.debeziums(map[string]string{"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10"},

@@ -104,10 +104,17 @@ func (db *database) spent(ctx context.Context) (cpu time.Duration, wal int64, er
 	if err := db.conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_insert_lsn(), '0/0')::int8").Scan(&wal); err != nil {
 		return 0, 0, fmt.Errorf("ask for the end of the WAL: %w", err)
 	}
-	postmaster := db.lab.postgres.Pid()
+	for before := time.Duration(-1); err == nil && cpu != before; { // a backend that ends meanwhile counts twice, or not at all
+		before = cpu
+		cpu, err = familyCPU(db.lab.postgres.Pid())
+	}
+	return cpu, wal, err
+}
+
+func familyCPU(postmaster int) (cpu time.Duration, err error) {
 	backends, err := child.Children(postmaster)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
 	for _, pid := range append(backends, postmaster) {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // a backend that has just ended counts with the postmaster
@@ -120,5 +127,5 @@ func (db *database) spent(ctx context.Context) (cpu time.Duration, wal int64, er
 			cpu += time.Duration(ticks) * 10 * time.Millisecond
 		}
 	}
-	return cpu, wal, nil
+	return cpu, nil
 }

@@ -16,6 +16,9 @@ import (
 // runTimeout is for one run of one contender; the slowest drains take half a minute.
 const runTimeout = 5 * time.Minute
 
+// warmUps is how many runs come before those that count.
+const warmUps = 2
+
 // compare runs each contender in each round. They take turns in being first. A run that fails is an error and leaves
 // its place on the board empty.
 func (l *lab) compare(ctx context.Context, title string, contenders []contender, run func(context.Context, contender) (result, error)) (*board, error) {
@@ -24,6 +27,15 @@ func (l *lab) compare(ctx context.Context, title string, contenders []contender,
 		b.names = append(b.names, c.name)
 		b.runs[c.name] = make([]result, l.Rounds)
 	}
+	bounded := func(c contender) (result, error) {
+		ctx, cancel := context.WithTimeoutCause(ctx, runTimeout, fmt.Errorf("not done within %v", runTimeout))
+		defer cancel()
+		return run(ctx, c)
+	}
+	// The broker's JVM compiles anew for each kind of load, and takes three times the processor meanwhile.
+	for range min(l.Rounds-1, warmUps) {
+		bounded(contenders[0]) //nolint:errcheck // it shows again in the rounds
+	}
 	var errs []error
 	for round := range l.Rounds {
 		for turn := range contenders {
@@ -31,9 +43,7 @@ func (l *lab) compare(ctx context.Context, title string, contenders []contender,
 				return b, errors.Join(errs...)
 			}
 			c := contenders[(round+turn)%len(contenders)]
-			ctx, cancel := context.WithTimeoutCause(ctx, runTimeout, fmt.Errorf("not done within %v", runTimeout))
-			r, err := run(ctx, c)
-			cancel()
+			r, err := bounded(c)
 			if err != nil {
 				err = fmt.Errorf("%s, round %d: %s: %w", title, round+1, c.name, err)
 				errs = append(errs, err)
@@ -94,6 +104,10 @@ func (l *lab) drainOnce(ctx context.Context, c contender, j job) (result, error)
 	if err != nil {
 		return nil, err
 	}
+	brokerBefore, err := procs.CPU(l.kafka.Pid(0))
+	if err != nil {
+		return nil, err
+	}
 	began := time.Now()
 	p, err := c.start(ctx, j)
 	if err != nil {
@@ -112,11 +126,16 @@ func (l *lab) drainOnce(ctx context.Context, c contender, j job) (result, error)
 	if err != nil {
 		return nil, err
 	}
+	brokerAfter, err := procs.CPU(l.kafka.Pid(0))
+	if err != nil {
+		return nil, err
+	}
 	cpuAfter, walAfter, err := j.db.spent(ctx)
 	rows := float64(j.rows)
 	return result{
 		speed: rows / elapsed.Seconds(), memory: float64(peak) / (1 << 20), cpu: used.Seconds() * 1e6 / rows,
 		serverCPU: (cpuAfter - cpuBefore).Seconds() * 1e6 / rows, wal: float64(walAfter-walBefore) / rows,
+		brokerCPU: (brokerAfter - brokerBefore).Seconds() * 1e6 / rows,
 	}, err
 }
 

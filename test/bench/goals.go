@@ -29,7 +29,7 @@ func drainGoals(b *board, s shape) []goal {
 // liveGoals are those of a relay that runs.
 func liveGoals(b *board) []goal {
 	return []goal{
-		{what: "p50 to " + nameBoth, limit: 1.5, got: sum(b.ratios(nameBoth, median)).median, unit: "×"},
+		{what: "p50 to " + nameBoth, limit: 1.2, got: sum(b.ratios(nameBoth, median)).median, unit: "×"},
 		{what: "p99 to " + nameBoth, limit: 2, got: sum(b.ratios(nameBoth, tail)).median, unit: "×"},
 		{what: "start to first record", limit: 0.3, got: sum(b.values(nameRelay, first)).median, unit: " s"},
 		{what: "recovery after kill -9", limit: 0.5, got: sum(b.values(nameRelay, recovery)).median, unit: " s"},

@@ -130,9 +130,6 @@ func (l *lab) measure(ctx context.Context) (*report, error) {
 		return nil, err
 	}
 	r := &report{options: l.options, Facts: facts}
-	if _, err := l.drain(ctx, warmUp); err != nil {
-		return nil, err
-	}
 	var errs []error
 	for _, s := range l.chosen() {
 		b, err := l.drain(ctx, s)

@@ -50,7 +50,7 @@ func (r *report) text(name string) ([]byte, error) {
 }
 
 func (r *report) DrainTable() string {
-	return compared(r.Drains, speed, cpu, serverCPU, wal, memory)
+	return compared(r.Drains, speed, cpu, serverCPU, brokerCPU, wal, memory)
 }
 
 func (r *report) LiveTable() string {

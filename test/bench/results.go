@@ -15,6 +15,7 @@ var (
 	speed     = &metric{"rows/s", thousands}
 	cpu       = &metric{"CPU s per million rows", significant}
 	serverCPU = &metric{"PostgreSQL's", significant}
+	brokerCPU = &metric{"Kafka's", significant}
 	wal       = &metric{"WAL, bytes per row", thousands}
 	memory    = &metric{"peak memory, MB", significant}
 

@@ -44,9 +44,6 @@ var shapes = []shape{
 		goals: map[string]float64{nameLeases: 3}},
 }
 
-// warmUp lets the broker's JVM compile what it needs for producing, which would slow down whoever is first.
-var warmUp = shape{name: "warming up", rows: 50_000, perTxn: 50_000, who: (*lab).producers}
-
 // chosen are the shapes that the options want, as large as they want them.
 func (o options) chosen() []shape {
 	var chosen []shape
