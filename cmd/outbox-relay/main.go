@@ -83,7 +83,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, effective []optio
 		page.Linger()
 		return err
 	}
-	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run); err != nil {
+	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run, daemon.FitProcessors); err != nil {
 		code := relay.ExitCode(err)
 		log.Error().Err(err).Int("exit_code", code).Msg("relay stopped")
 		return daemon.Reported(&daemon.ExitError{Code: code, Err: err})

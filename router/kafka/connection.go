@@ -71,7 +71,7 @@ func (c *conn) Dial(network, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	context.AfterFunc(c.life, func() { _ = socket.Close() }) // whoever uses it gets the error
-	return socket, nil
+	return newSocket(socket.(*net.TCPConn))
 }
 
 // open dials and authenticates; cut ends it early. A ConfigError says that the
