@@ -43,9 +43,6 @@ func (s *session) take(now time.Time) {
 	for _, m := range got {
 		s.accept(m, now)
 	}
-	if n := len(got); n > 0 {
-		s.gather.late = got[n-1].Late
-	}
 	s.moreLeft = len(got) == cap(s.takeBuf)
 	clear(got)
 	s.closed = s.src.Closed()

@@ -147,10 +147,6 @@ type Message struct {
 	// 1970-01-01 UTC; the Source's own, not touched here.
 	Committed int64
 
-	// Late says that the event was old already when it came: the producer may hold it
-	// for some milliseconds, to send more of them at once.
-	Late bool
-
 	// Row is its number in the transaction, from 1; 0 if it has no place there.
 	Row int
 

@@ -15,22 +15,10 @@ func (s *session) dispatch(now time.Time) {
 	if !s.who.known() || !s.src.MaySend() {
 		return
 	}
-	sent := false
 	for _, n := range s.nodes {
 		if !n.busy && len(n.waiting) > 0 && !now.Before(n.notBefore) {
 			s.send(n, now)
-			sent = sent || n.busy
 		}
-	}
-	if sent {
-		s.rest(now)
-	}
-}
-
-// rest begins a rest if nothing is waiting behind what was sent just now.
-func (s *session) rest(now time.Time) {
-	if !s.moreLeft && s.held == s.inFlight() {
-		s.gather.begin(now)
 	}
 }
 

@@ -140,29 +140,6 @@ func (n *node) shift() {
 	n.waiting = n.waiting[:last]
 }
 
-// gatherFor is how long late events are gathered after a request.
-const gatherFor = 25 * time.Millisecond
-
-// gather has the producer rest for a moment after it has sent all that it had, while the
-// events are late anyway, so that the next request carries more of them. The broker's work
-// is by batch and request, not by record, and where it shares processors with the
-// walsender, requests of a few records each slow down the reading of a backlog. While more
-// is waiting than a request takes there is no rest, and none behind a live event.
-type gather struct {
-	late  bool // the event taken last was
-	until time.Time
-}
-
-// begin is told that everything is under way.
-func (g *gather) begin(now time.Time) {
-	if g.late {
-		g.until = now.Add(gatherFor)
-	}
-}
-
-// rests reports whether nothing is to be taken or sent now.
-func (g *gather) rests(now time.Time) bool { return now.Before(g.until) }
-
 // wake is when the loop has something to do though nothing happens.
 func (s *session) wake(now time.Time) time.Time {
 	at := later(s.idleAt, s.askAt)
@@ -176,9 +153,6 @@ func (s *session) wake(now time.Time) time.Time {
 		if t.Before(at) {
 			at = t
 		}
-	}
-	if s.gather.rests(now) {
-		sooner(s.gather.until)
 	}
 	if len(s.timers) > 0 {
 		sooner(s.timers[0].due)

@@ -26,7 +26,6 @@ type session struct {
 	topics map[string]*topic
 	last   *topic // of the message before: most often this one's too
 	timers timers
-	gather gather
 
 	mail    *mailbox       // answers to requests
 	working sync.WaitGroup // goroutines that send or ask
@@ -80,8 +79,7 @@ func (s *session) run(ctx context.Context) error {
 		s.expire(now)
 		s.listen(now)
 		s.doubt(now)
-		if !s.gather.rests(now) {
-			s.take(now)
+		if s.take(now); !s.moreLeft { // what waits together goes together
 			s.dispatch(now)
 		}
 		s.ask(now)
@@ -89,7 +87,7 @@ func (s *session) run(ctx context.Context) error {
 		if err, finished := s.finished(); finished {
 			return s.stop(err)
 		}
-		if !s.moreLeft || s.gather.rests(now) {
+		if !s.moreLeft {
 			timer.Reset(time.Until(s.wake(now)))
 			s.wait(ctx, timer.C)
 		} else {
@@ -100,13 +98,9 @@ func (s *session) run(ctx context.Context) error {
 
 // wait blocks until there is something to do.
 func (s *session) wait(ctx context.Context, timer <-chan time.Time) {
-	var sourceReady <-chan struct{}
-	if !s.gather.rests(time.Now()) {
-		sourceReady = s.src.Ready()
-	}
 	select {
 	case <-ctx.Done():
-	case <-sourceReady:
+	case <-s.src.Ready():
 		s.moreLeft = true
 	case <-s.mail.filled:
 	case q := <-s.asked:

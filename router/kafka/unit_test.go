@@ -148,35 +148,6 @@ func TestPartitionOf(t *testing.T) {
 	}
 }
 
-// Only late events are gathered, and only behind a request that has emptied the queues: otherwise small batches, or a
-// partition with much to send, would get no more than one request in each rest.
-func TestGather(t *testing.T) {
-	t.Parallel()
-	now := time.UnixMicro(1_000_000_000_000_000)
-	for _, test := range []struct {
-		name         string
-		late         bool
-		held, flying int
-		moreLeft     bool
-		want         bool
-	}{
-		{"late, and all under way", true, 30, 30, false, true},
-		{"live", false, 30, 30, false, false},
-		{"late, more is queued", true, 31, 30, false, false},
-		{"late, more may be taken", true, 30, 30, true, false},
-	} {
-		first, second, idle := &node{busy: true}, &node{busy: true}, &node{}
-		first.request.records, second.request.records = 10, test.flying-10
-		idle.request.records = 7 // of its last request
-		s := &session{Producer: &Producer{nodes: []*node{first, idle, second}}, intake: intake{held: test.held, moreLeft: test.moreLeft}}
-		s.gather.late = test.late
-		s.rest(now)
-		if got := s.gather.rests(now); got != test.want || s.gather.rests(now.Add(gatherFor)) {
-			t.Errorf("%s: rests: %t, want %t, and for %v", test.name, got, test.want, gatherFor)
-		}
-	}
-}
-
 func TestRegionOfBroker(t *testing.T) {
 	t.Setenv("AWS_REGION", "us-east-1")
 	for addr, want := range map[string]string{

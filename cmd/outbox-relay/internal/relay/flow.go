@@ -45,6 +45,8 @@ type flow struct {
 	bytes   int      // cost of the blocks in use
 	records int      // published and not acknowledged
 	closed  bool
+
+	gathering *time.Timer // nil while no records are gathered
 }
 
 var _ kafka.Source = (*flow)(nil)
@@ -69,12 +71,13 @@ func signal(ch chan struct{}) {
 // acquire returns an empty block for a record of size bytes, or nil if the
 // limits leave no room now: room then becomes readable.
 func (f *flow) acquire(size int) *block {
-	size = max(size, blockBytes)
+	size = blockSize(size, f.limits.Bytes)
 	cost := blockCost(size)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// A single record above the limit passes alone, or it would never pass.
 	if f.bytes > 0 && (f.bytes+cost > f.limits.Bytes || f.records+blockRecords > max(f.limits.Records, blockRecords)) {
+		f.endGathering()
 		return nil
 	}
 	b := f.empty(size)
@@ -148,11 +151,32 @@ func (f *flow) expose(b *block, seal bool) {
 	b.unacked += n
 	f.records += n
 	if n > 0 {
-		signal(f.ready)
+		f.announce(b)
 	}
 	if seal {
 		b.sealed = true
 		f.release(b)
+	}
+}
+
+// gatherFor is how long late records wait for others at most.
+const gatherFor = 100 * time.Millisecond
+
+// announce tells the producer of new records in b. Those that are late anyway are gathered until they fill half of the
+// memory: a broker's work is by batch, not by record. The reader fills the other half while they are sent.
+func (f *flow) announce(b *block) {
+	switch {
+	case !b.late || 2*len(f.waiting)*b.cost() >= f.limits.Bytes:
+		signal(f.ready)
+	case f.gathering == nil:
+		f.gathering = time.AfterFunc(gatherFor, func() { signal(f.ready) })
+	}
+}
+
+// endGathering is for when no more records can come now.
+func (f *flow) endGathering() {
+	if f.gathering != nil {
+		signal(f.ready)
 	}
 }
 
@@ -177,6 +201,7 @@ func (f *flow) release(b *block) {
 func (f *flow) pass(lsn uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.endGathering()
 	f.tracker.Pass(lsn)
 	f.confirmed.Store(f.tracker.Confirmed())
 }
@@ -223,6 +248,9 @@ func (f *flow) Take(dst []*kafka.Message) []*kafka.Message {
 	f.waiting = f.waiting[:kept]
 	if kept > 0 {
 		signal(f.ready)
+	} else if f.gathering != nil {
+		f.gathering.Stop()
+		f.gathering = nil
 	}
 	return dst
 }

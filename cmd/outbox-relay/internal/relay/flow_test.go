@@ -3,6 +3,8 @@ package relay
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"pgregory.net/rapid"
@@ -87,6 +89,39 @@ func TestNothingIsSentWithoutTheLease(t *testing.T) {
 	r := &Relay{cfg: Config{Metrics: NewMetrics(prometheus.NewRegistry(), "s")}}
 	if r.flowOf(lapsed{}).MaySend() {
 		t.Error("it may be sent")
+	}
+}
+
+// Late events wait for others, but never while that holds anything up.
+func TestLateEventsAreGathered(t *testing.T) {
+	t.Parallel()
+	put := func(f *flow, late bool, records int) {
+		b := f.acquire(1)
+		fill(b, 1, records)
+		b.late = late
+		f.publish([]step{{added: records}}, b, true)
+	}
+	for until, happen := range map[string]func(*flow){
+		"their time is up":             func(*flow) { <-time.After(gatherFor); synctest.Wait() },
+		"a live one comes":             func(f *flow) { put(f, false, 1) },
+		"they fill half of the memory": func(f *flow) { put(f, true, 1); put(f, true, 1) },
+		"max.queue.size is reached":    func(f *flow) { put(f, true, blockRecords); f.acquire(1) },
+		"the server has no more":       func(f *flow) { f.pass(2) },
+		"the relay stops":              (*flow).close,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFlow(1, Limits{Records: 2 * blockRecords, Bytes: 6 * blockCost(blockBytes)}, prometheus.NewHistogram(prometheus.HistogramOpts{}))
+			f.publish([]step{{began: true}}, nil, false)
+			for range 2 {
+				if put(f, true, 1); readable(f.ready) {
+					t.Errorf("they are sent before %s", until)
+				}
+				if happen(f); !readable(f.ready) {
+					t.Errorf("they wait although %s", until)
+				}
+				f.Acked(take(f, 2*blockRecords))
+			}
+		})
 	}
 }
 

@@ -94,7 +94,9 @@ func (s *Status) notSending() string {
 }
 
 // RegistryDown reports that events wait for the schema registry.
-func (s *Status) RegistryDown() bool { return s.Registry != nil && age(s.Registry.Failing) > retryGrace }
+func (s *Status) RegistryDown() bool {
+	return s.Registry != nil && age(s.Registry.Failing) > retryGrace
+}
 
 // unacknowledged is how long events have been waiting for any acknowledgement at all.
 // While a backlog is worked off they are old, but acknowledgements are not.

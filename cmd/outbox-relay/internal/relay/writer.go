@@ -51,7 +51,7 @@ func (w *writer) add(rec *router.Record, refused *kafka.Refusal) error {
 	w.relayed = true
 	m := w.block.add(rec)
 	m.Txn, m.LSN, m.Row, m.Committed = w.number, uint64(w.txn.CommitLSN), w.row, w.txn.CommitTime.UnixMicro()
-	m.Refused, m.Late = refused, w.txn.Age > lateAfter
+	m.Refused, w.block.late = refused, w.txn.Age > lateAfter
 	if w.snapshot != nil {
 		m.Row, m.Committed = 0, 0 // it has no place in the WAL, and nobody knows when it was committed
 		w.snapshot.row()
@@ -141,16 +141,29 @@ type block struct {
 	headers  []router.Header
 	messages []kafka.Message // full length; how many are in use is counted apart
 
-	used      int // by the reader
-	published int // visible to the producer
-	taken     int // given to the producer
-	unacked   int // published and not acknowledged
+	used      int  // by the reader
+	published int  // visible to the producer
+	taken     int  // given to the producer
+	unacked   int  // published and not acknowledged
+	late      bool // by the reader: its last record was old when it came
 	sealed    bool
 	at        int // its place in the flow's list
 }
 
 func newBlock(size int) *block {
 	return &block{bytes: make([]byte, 0, size), messages: make([]kafka.Message, blockRecords), headers: make([]router.Header, 0, blockRecords)}
+}
+
+// blockSize is the buffer of a block that begins with a record of size bytes. Larger records get larger ones, or the
+// memory would go to messages that are never used, and the garbage collector's time with it. There are few sizes, so
+// that blocks can be used again.
+func blockSize(size, limit int) int {
+	const fewestBlocks = 16
+	bytes := blockBytes
+	for 2*bytes <= min(size*blockRecords, limit/fewestBlocks) {
+		bytes *= 2
+	}
+	return max(bytes, size)
 }
 
 // blockCost is the memory of a block whose buffer holds size bytes.
