@@ -97,6 +97,7 @@ func TestPartitionUnderForcedRowSecurity(t *testing.T) {
 	r.createSlot(r.slot)
 	r.exec(`INSERT INTO outbox VALUES (1, current_date - 10)`)
 	name, role := r.role()
+	r.exec(`GRANT EXECUTE ON FUNCTION pg_stat_reset_replication_slot(text) TO ` + name) // or a pass in which restart_lsn moves on fails earlier
 	r.exec(`ALTER TABLE outbox_10 OWNER TO ` + name + `; ALTER TABLE outbox_0 OWNER TO ` + name + `; ALTER TABLE outbox_10 ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`)
 	stop := r.follow()
 	defer stop()
