@@ -132,13 +132,14 @@ func (s *socket) Read(p []byte) (int, error) {
 
 // receive reads what is there, and reports whether that is an answer. The call cannot block, so
 // the runtime is not told of it: it would wake a thread to keep an eye on it.
-func (s *socket) receive(uintptr) bool {
+func (s *socket) receive(epoll uintptr) bool {
 	for s.err = unix.EINTR; s.err == unix.EINTR; {
 		n, _, err := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))), uintptr(len(s.buf)), unix.MSG_DONTWAIT, 0, 0)
 		s.n, s.err = int(n), err
 	}
-	if s.err == unix.EAGAIN {
+	if s.err == unix.EAGAIN && s.silent {
 		s.silence(false)
+		return s.receive(epoll) // what came just before that may wake nobody
 	}
 	return s.err != unix.EAGAIN
 }
