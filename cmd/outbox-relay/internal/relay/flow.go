@@ -68,10 +68,10 @@ func signal(ch chan struct{}) {
 	}
 }
 
-// acquire returns an empty block for a record of size bytes, or nil if the
+// acquire returns an empty block of at least size bytes, or nil if the
 // limits leave no room now: room then becomes readable.
 func (f *flow) acquire(size int) *block {
-	size = blockSize(size, f.limits.Bytes)
+	size = max(size, blockBytes)
 	cost := blockCost(size)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -162,11 +162,11 @@ func (f *flow) expose(b *block, seal bool) {
 // gatherFor is how long late records wait for others at most.
 const gatherFor = 100 * time.Millisecond
 
-// announce tells the producer of new records in b. Those that are late anyway are gathered until they fill half of the
-// memory: a broker's work is by batch, not by record. The reader fills the other half while they are sent.
+// announce tells the producer of new records in b. Those that are late anyway are gathered until they fill half of a
+// limit: a broker's work is by batch, not by record. The reader fills the other half while they are sent.
 func (f *flow) announce(b *block) {
 	switch {
-	case !b.late || 2*len(f.waiting)*b.cost() >= f.limits.Bytes:
+	case !b.late || 2*len(f.waiting)*b.cost() >= f.limits.Bytes || 2*f.records >= f.limits.Records:
 		signal(f.ready)
 	case f.gathering == nil:
 		f.gathering = time.AfterFunc(gatherFor, func() { signal(f.ready) })

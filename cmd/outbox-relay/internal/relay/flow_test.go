@@ -105,7 +105,8 @@ func TestLateEventsAreGathered(t *testing.T) {
 		"their time is up":             func(*flow) { <-time.After(gatherFor); synctest.Wait() },
 		"a live one comes":             func(f *flow) { put(f, false, 1) },
 		"they fill half of the memory": func(f *flow) { put(f, true, 1); put(f, true, 1) },
-		"max.queue.size is reached":    func(f *flow) { put(f, true, blockRecords); f.acquire(1) },
+		"they are half of the queue":   func(f *flow) { put(f, true, blockRecords) },
+		"the reader has no room":       func(f *flow) { f.acquire(f.limits.Bytes) },
 		"the server has no more":       func(f *flow) { f.pass(2) },
 		"the relay stops":              (*flow).close,
 	} {

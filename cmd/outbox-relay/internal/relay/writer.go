@@ -66,7 +66,7 @@ func (w *writer) room(rec *router.Record, size int) bool {
 		return true
 	}
 	w.publish(true)
-	w.block = w.flow.acquire(size)
+	w.block = w.flow.acquire(blockSize(rec, w.flow.limits.Bytes))
 	return w.block != nil
 }
 
@@ -154,13 +154,14 @@ func newBlock(size int) *block {
 	return &block{bytes: make([]byte, 0, size), messages: make([]kafka.Message, blockRecords), headers: make([]router.Header, 0, blockRecords)}
 }
 
-// blockSize is the buffer of a block that begins with a record of size bytes. Larger records get larger ones, or the
+// blockSize is the buffer of a block that begins with a record. Larger records get larger ones, or the
 // memory would go to messages that are never used, and the garbage collector's time with it. There are few sizes, so
 // that blocks can be used again.
-func blockSize(size, limit int) int {
+func blockSize(rec *router.Record, limit int) int {
 	const fewestBlocks = 16
+	size, records := recordSize(rec), blockRecords/max(1, len(rec.Headers)) // headers run out first
 	bytes := blockBytes
-	for 2*bytes <= min(size*blockRecords, limit/fewestBlocks) {
+	for 2*bytes <= min(size*records, limit/fewestBlocks) {
 		bytes *= 2
 	}
 	return max(bytes, size)
