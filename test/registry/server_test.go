@@ -70,7 +70,7 @@ func startRegistry(t *testing.T) (addr string) {
 	}
 	addr = fmt.Sprintf("127.0.0.1:%d", ports[0])
 	proctest.StartProgram(t, procs.Config{Path: java, Args: []string{
-		"-Xmx512m", "-XX:+UseSerialGC", "-Dquarkus.http.host=127.0.0.1", fmt.Sprintf("-Dquarkus.http.port=%d", ports[0]), "-jar", program,
+		"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dquarkus.http.host=127.0.0.1", fmt.Sprintf("-Dquarkus.http.port=%d", ports[0]), "-jar", program,
 	}})
 	client := registryClient(t, addr)
 	wait.Until(t, 3*time.Minute, "the registry answers", func(ctx context.Context) error {
