@@ -67,7 +67,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.SetOutput(stderr)
 	fs.BoolVar(&o.quick, "quick", false, "fewer and smaller runs, without Debezium: some minutes")
 	fs.BoolVar(&o.Debezium, "debezium", true, "measure Debezium too")
-	fs.BoolVar(&o.write, "write", false, "write docs/benchmarks.md and its chart, too")
+	fs.BoolVar(&o.write, "write", false, "write docs/benchmark-results.md and its chart, too")
 	fs.IntVar(&o.rows, "rows", 0, "largest `number` of rows of a backlog; 0 leaves it to the shape")
 	fs.IntVar(&o.Rounds, "rounds", 0, "`number` of rounds; 0 takes 5, with -quick 2")
 	fs.IntVar(&o.seconds, "seconds", 0, "`length` of each run that measures latency; 0 takes 20, with -quick 4")

@@ -94,9 +94,9 @@ func TestEverything(t *testing.T) {
 	if t.Failed() || strings.Contains(stdout.String(), "–") && !strings.Contains(stdout.String(), "(") {
 		t.Log(stdout.String())
 	}
-	page, err := os.ReadFile(filepath.Join(o.docs, "benchmarks.md"))
+	page, err := os.ReadFile(filepath.Join(o.docs, "benchmark-results.md"))
 	if err != nil || !bytes.Equal(page, stdout.Bytes()) {
-		t.Errorf("benchmarks.md is not what was printed (%v)", err)
+		t.Errorf("benchmark-results.md is not what was printed (%v)", err)
 	}
 	if chart, err := os.ReadFile(filepath.Join(o.docs, "benchmarks.svg")); err != nil || !bytes.Contains(chart, []byte("</svg>")) {
 		t.Errorf("benchmarks.svg is not there (%v)", err)

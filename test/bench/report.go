@@ -29,7 +29,7 @@ type report struct {
 
 // write writes the page and its chart into a folder.
 func (r *report) write(dir string) error {
-	for template, file := range map[string]string{"report.md.tmpl": "benchmarks.md", "chart.svg.tmpl": "benchmarks.svg"} {
+	for template, file := range map[string]string{"report.md.tmpl": "benchmark-results.md", "chart.svg.tmpl": "benchmarks.svg"} {
 		text, err := r.text(template)
 		if err != nil {
 			return err
