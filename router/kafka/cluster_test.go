@@ -25,6 +25,9 @@ import (
 const deadline = 2 * time.Minute
 
 // cluster is a fake Kafka, each of whose brokers is reached through a link that may go bad.
+//
+// What a test shares with a function that a broker calls needs a lock of its own: the race detector does not see the
+// producer's socket, and so not that an answer comes after its request.
 type cluster struct {
 	*kfake.Cluster
 	links []*faultproxy.Proxy

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -147,13 +148,13 @@ func TestRefusedInDoubt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.SeedTopics(1, "a", deadTopic))
 	r := newRig(t, c.withDeadLetters())
-	var denied *kfake.FaultHandle
+	var denied atomic.Pointer[kfake.FaultHandle]
 	c.atProduce(func(n int) {
 		switch n {
 		case 1:
 			c.loseAnswer()
 		case 2:
-			denied = c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: kerr.InvalidTopicException, Count: 1})
+			denied.Store(c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: kerr.InvalidTopicException, Count: 1}))
 		}
 	})
 	all := messages("a", 10, 1)
@@ -162,7 +163,7 @@ func TestRefusedInDoubt(t *testing.T) {
 	src.await(t, 5)
 	src.give(all[5:]...) // as many again
 	run.finish(src)
-	if denied == nil || denied.Hits() != 1 {
+	if fault := denied.Load(); fault == nil || fault.Hits() != 1 {
 		t.Fatal("the batch was not refused")
 	}
 	checkOnce(t, c, "a", src)

@@ -175,10 +175,10 @@ func TestThrottle(t *testing.T) {
 	const pause = 300 * time.Millisecond
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, c.config())
-	var at []time.Time
+	at := make(chan time.Time, 100)
 	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		at = append(at, time.Now())
+		at <- time.Now()
 		if len(at) > 1 {
 			return nil, nil, false
 		}
@@ -189,7 +189,8 @@ func TestThrottle(t *testing.T) {
 	src := newSource(messages("a", 10, 3)...)
 	r.runAll(t, src)
 	checkComplete(t, c, "a", src)
-	if waited := at[1].Sub(at[0]); waited < pause*9/10 {
+	first, second := <-at, <-at
+	if waited := second.Sub(first); waited < pause*9/10 {
 		t.Errorf("the request was repeated after %v, the broker had asked for %v", waited, pause)
 	}
 }

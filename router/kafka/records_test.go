@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"bytes"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,14 +60,15 @@ func TestRecordsArriveAsGiven(t *testing.T) {
 func TestEmptyHeaderNameIsNotNull(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
-	var sent []byte
+	var records atomic.Value
 	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		sent = req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records
+		records.Store(bytes.Clone(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records))
 		return nil, nil, false
 	})
 	m := message("a", "k", 1)
 	m.Headers = []router.Header{{}}
 	newRig(t, c.config()).runAll(t, newSource(m))
+	sent := records.Load().([]byte)
 	// one header, name of length 0, value of length -1, as zigzag varints
 	if want := []byte{2, 0, 1}; !bytes.HasSuffix(sent, want) {
 		t.Errorf("the record ends in %v, want %v", sent[max(0, len(sent)-3):], want)

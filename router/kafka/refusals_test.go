@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -131,13 +132,13 @@ func TestRefusedRecordIsNamedByBroker(t *testing.T) {
 	t.Parallel()
 	eachWay(t, "it", func(t *testing.T, deadLetters bool) {
 		c := newCluster(t, kfake.SeedTopics(1, "a"))
-		refused := 0
+		var refused atomic.Int32
 		c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			if !holdsValue("000007")(req) {
 				return nil, nil, false
 			}
-			refused++
+			refused.Add(1)
 			return refusal(req, kerr.InvalidRecord.Code, 9, 7, 8, 1000), nil, true
 		})
 		src := newSource(messages("a", 20, 1)...)
@@ -149,8 +150,8 @@ func TestRefusedRecordIsNamedByBroker(t *testing.T) {
 			checkRecordError(t, newRig(t, c.config()).fails(t, src), bad[0], "INVALID_RECORD", "it is odd")
 			checkStopped(t, c, "a", src, bad[0])
 		}
-		if refused != 1 {
-			t.Errorf("the batch was refused %d times, want once", refused)
+		if n := refused.Load(); n != 1 {
+			t.Errorf("the batch was refused %d times, want once", n)
 		}
 	})
 }
