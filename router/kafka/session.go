@@ -87,12 +87,12 @@ func (s *session) run(ctx context.Context) error {
 		if err, finished := s.finished(); finished {
 			return s.stop(err)
 		}
-		if !s.moreLeft {
-			timer.Reset(time.Until(s.wake(now)))
-			s.wait(ctx, timer.C)
-		} else {
+		if s.moreLeft {
 			s.poll()
+			continue
 		}
+		timer.Reset(time.Until(s.wake(now)))
+		s.wait(ctx, timer.C)
 	}
 }
 

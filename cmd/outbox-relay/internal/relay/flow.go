@@ -71,7 +71,6 @@ func signal(ch chan struct{}) {
 // acquire returns an empty block of at least size bytes, or nil if the
 // limits leave no room now: room then becomes readable.
 func (f *flow) acquire(size int) *block {
-	size = max(size, blockBytes)
 	cost := blockCost(size)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -63,7 +63,7 @@ func TestFlowKeepalive(t *testing.T) {
 	if c := f.confirmed.Load(); c != 150 {
 		t.Errorf("idle: confirmed %d, want the keepalive's 150", c)
 	}
-	b := f.acquire(1)
+	b := f.acquire(blockBytes)
 	fill(b, 1, 1)
 	f.publish([]step{{began: true, added: 1, end: 200}}, b, false)
 	f.pass(900)
@@ -96,7 +96,7 @@ func TestNothingIsSentWithoutTheLease(t *testing.T) {
 func TestLateEventsAreGathered(t *testing.T) {
 	t.Parallel()
 	put := func(f *flow, late bool, records int) {
-		b := f.acquire(1)
+		b := f.acquire(blockBytes)
 		fill(b, 1, records)
 		b.late = late
 		f.publish([]step{{added: records}}, b, true)
@@ -129,17 +129,17 @@ func TestLateEventsAreGathered(t *testing.T) {
 func TestFlowLimits(t *testing.T) {
 	t.Parallel()
 	f := newFlow(1, Limits{Records: blockRecords, Bytes: 2 * blockCost(blockBytes)}, prometheus.NewHistogram(prometheus.HistogramOpts{}))
-	a := f.acquire(1)
+	a := f.acquire(blockBytes)
 	fill(a, 1, 1)
 	f.publish([]step{{began: true, added: 1, end: 2}}, a, true)
-	if f.acquire(1) != nil {
+	if f.acquire(blockBytes) != nil {
 		t.Fatal("a block was given although its records would pass max.queue.size")
 	}
 	f.Acked(take(f, 1))
 	if !readable(f.room) {
 		t.Error("the reader is not told of the room")
 	}
-	b := f.acquire(1)
+	b := f.acquire(blockBytes)
 	if b != a {
 		t.Error("the acknowledged block was not used again")
 	}
@@ -158,7 +158,7 @@ func TestFlowOversize(t *testing.T) {
 	}
 	big.add(&router.Record{Value: make([]byte, 2<<20)}).Txn = 1
 	f.publish([]step{{began: true, added: 1, end: 2}}, big, true)
-	if f.acquire(1) != nil {
+	if f.acquire(blockBytes) != nil {
 		t.Error("another block was given beside it")
 	}
 	f.Acked(take(f, 1))
@@ -187,7 +187,7 @@ func TestFlowProperty(t *testing.T) {
 				if b == nil || !b.fits(&router.Record{}, 8) {
 					f.publish([]step{part}, b, true)
 					part = step{}
-					for b = f.acquire(8); b == nil; b = f.acquire(8) {
+					for b = f.acquire(blockBytes); b == nil; b = f.acquire(blockBytes) {
 						pending = settle(f, rng, pending, &seen)
 					}
 				}

@@ -66,7 +66,7 @@ func (w *writer) room(rec *router.Record, size int) bool {
 		return true
 	}
 	w.publish(true)
-	w.block = w.flow.acquire(blockSize(rec, w.flow.limits.Bytes))
+	w.block = w.flow.acquire(blockSize(size, len(rec.Headers), w.flow.limits.Bytes))
 	return w.block != nil
 }
 
@@ -157,9 +157,9 @@ func newBlock(size int) *block {
 // blockSize is the buffer of a block that begins with a record. Larger records get larger ones, or the
 // memory would go to messages that are never used, and the garbage collector's time with it. There are few sizes, so
 // that blocks can be used again.
-func blockSize(rec *router.Record, limit int) int {
+func blockSize(size, headers, limit int) int {
 	const fewestBlocks = 16
-	size, records := recordSize(rec), blockRecords/max(1, len(rec.Headers)) // headers run out first
+	records := blockRecords / max(1, headers) // headers run out first
 	bytes := blockBytes
 	for 2*bytes <= min(size*records, limit/fewestBlocks) {
 		bytes *= 2
