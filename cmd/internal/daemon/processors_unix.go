@@ -12,7 +12,7 @@ import (
 
 // FitProcessors runs the program's goroutines on one processor for as long as that is plenty, until ctx is done. With
 // more, each event that one hands to another wakes a thread, which costs a live relay a fifth of its processor time.
-// GOMAXPROCS, if set, has the last word.
+// It begins with all, as a start often finds a backlog. GOMAXPROCS, if set, has the last word.
 func FitProcessors(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") == "" {
 		fitProcessors(ctx, processorTime)
@@ -22,9 +22,8 @@ func FitProcessors(ctx context.Context) {
 func fitProcessors(ctx context.Context, used func() time.Duration) {
 	const (
 		every      = time.Second
-		busy, calm = 0.7, 0.4 // of a processor; far apart, because the same work costs more on several
+		busy, calm = 0.5, 0.3 // of a processor; far apart, because the same work costs more on several
 	)
-	runtime.GOMAXPROCS(1)
 	defer runtime.SetDefaultGOMAXPROCS()
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()

@@ -20,7 +20,7 @@ func TestBusyProgramGetsAllProcessors(t *testing.T) {
 		for _, second := range []struct {
 			percent time.Duration
 			want    int
-		}{{10, 1}, {60, 1}, {95, all}, {150, all}, {60, all}, {10, 1}} {
+		}{{40, all}, {10, 1}, {40, 1}, {60, all}, {150, all}, {40, all}, {10, 1}} {
 			total += second.percent * time.Second / 100
 			used <- total
 			<-time.After(time.Second) // of the test's own clock
