@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"maps"
+	"os/exec"
+	"slices"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
 	"github.com/outbox-relay/outbox-relay/test/debezium"
@@ -50,10 +53,18 @@ func (l *lab) relays() []contender { return l.relaysWith(nameRelay) }
 
 func (l *lab) relaysWith(name string, args ...string) []contender {
 	list := []contender{{name: name, start: startRelay(l.relay, args)}}
-	if l.baseline != "" {
+	if l.baseline != "" && l.baselineTakes(args) {
 		list = append(list, contender{name: name + ", baseline", start: startRelay(l.baseline, args)})
 	}
 	return list
+}
+
+// baselineTakes reports whether the baseline has these options; an older build may not.
+func (l *lab) baselineTakes(args []string) bool {
+	help, _ := exec.Command(l.baseline, "-help", "all").CombinedOutput() // a program that does not run fails in its first round
+	return !slices.ContainsFunc(args, func(arg string) bool {
+		return strings.HasPrefix(arg, "-") && !strings.Contains(string(help), arg)
+	})
 }
 
 // readers do not need Java, whose driver knows no Unix socket.
@@ -137,7 +148,7 @@ func (l *lab) debeziums(connector, worker map[string]string) []contender {
 func (l *lab) startDebezium(connector, worker map[string]string) func(context.Context, job) (*procs.Proc, error) {
 	return func(ctx context.Context, j job) (*procs.Proc, error) {
 		config := map[string]string{
-			"publication.name": publication, "publication.autocreate.mode": "disabled",
+			"publication.name": publication, "publication.autocreate.mode": "disabled", "database.sslmode": "disable",
 			"transforms.outbox.route.topic.replacement": j.prefix + "${routedByValue}",
 		}
 		maps.Copy(config, connector)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
+	"github.com/outbox-relay/outbox-relay/test/certs"
 	"github.com/outbox-relay/outbox-relay/test/debezium"
 	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/pgserver"
@@ -53,11 +54,7 @@ func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 			return l, err
 		}
 	}
-	// PostgreSQL's own housekeeping stays out of the measurements, and there is a slot for each run.
-	l.postgres, err = pgserver.Start(ctx, pgserver.Config{Settings: map[string]string{
-		"autovacuum": "off", "checkpoint_timeout": "1h", "max_wal_size": "16GB", "max_replication_slots": "200",
-	}})
-	if err != nil {
+	if l.postgres, err = startPostgres(ctx); err != nil {
 		return l, err
 	}
 	if path := filepath.Join(l.postgres.Binaries().Dir, nameReceive); exists(path) {
@@ -65,8 +62,24 @@ func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 	} else {
 		l.say("%s is left out: these PostgreSQL programs lack it; Debian's package postgresql has it", nameReceive)
 	}
-	l.kafka, err = kafkaserver.Start(ctx, kafkaserver.Config{HeapMB: 1024, JVMFlags: []string{"-XX:TieredStopAtLevel=4"}})
+	l.kafka, err = kafkaserver.Start(ctx, kafkaserver.Config{HeapMB: 1024, JVMFlags: l.brokerFlags})
 	return l, err
+}
+
+// startPostgres starts a server whose housekeeping stays out of the measurements, with a slot for each run.
+func startPostgres(ctx context.Context) (*pgserver.Server, error) {
+	authority, err := certs.NewAuthority("bench")
+	if err != nil {
+		return nil, err
+	}
+	server, err := authority.Issue(certs.Subject{Name: "server"})
+	if err != nil {
+		return nil, err
+	}
+	return pgserver.Start(ctx, pgserver.Config{
+		Settings: map[string]string{"autovacuum": "off", "checkpoint_timeout": "1h", "max_wal_size": "16GB", "max_replication_slots": "200", "ssl": "on"},
+		Files:    map[string][]byte{"server.crt": server.Certificate, "server.key": server.Key},
+	})
 }
 
 // forgetEnvironment drops what the user may have set for servers and relays of his own; it would reach the ones here.
@@ -108,6 +121,9 @@ func (l *lab) newJob(ctx context.Context, db *database, s shape) (job, error) {
 	j := job{
 		db: db, dsn: l.postgres.DSN(db.name), slot: fmt.Sprintf("job_%d", l.jobs), prefix: fmt.Sprintf("job-%d.", l.jobs),
 		rows: s.rows, payload: max(s.payload, 300), dir: filepath.Join(l.dir, fmt.Sprintf("job-%d", l.jobs)),
+	}
+	if s.tls {
+		j.dsn = strings.Replace(j.dsn, "sslmode=disable", "sslmode=require", 1)
 	}
 	if s.socket {
 		j.dsn = fmt.Sprintf("host=%s port=%d dbname=%s user=postgres", l.postgres.SocketDir(), l.postgres.Port(), db.name)

@@ -57,11 +57,12 @@ type options struct {
 	rates                            []int // rows per second that are written while relays run
 	shapes                           *regexp.Regexp
 	relay, baseline                  string
-	docs                             string // folder of -write
+	docs                             string   // folder of -write
+	brokerFlags                      []string // of its JVM
 }
 
 func parse(args []string, stderr io.Writer) (options, error) {
-	o := options{shapes: regexp.MustCompile(""), backlogs: true, docs: "docs"}
+	o := options{shapes: regexp.MustCompile(""), backlogs: true, docs: "docs", brokerFlags: []string{"-XX:TieredStopAtLevel=4"}}
 	latency := true
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(stderr)

@@ -12,6 +12,7 @@ type shape struct {
 	topics  int  // 0 is 1
 	thin    bool // topics of one partition each, instead of 16
 	socket  bool // read through PostgreSQL's Unix socket
+	tls     bool // read through TLS
 	held    bool // beside a transaction that has written to the table before, and stays open
 	who     func(*lab) []contender
 	goals   map[string]float64 // rows per second compared with others', at least
@@ -22,6 +23,8 @@ var shapes = []shape{
 	{name: "1 row per transaction, 300 B", quick: true, rows: 200_000, perTxn: 1, who: (*lab).everybody,
 		goals: map[string]float64{nameReceive: 1.8, nameSlower: 0.9, nameBoth: 0.9}},
 	{name: "1 row per transaction, 300 B, Unix socket", quick: true, rows: 200_000, perTxn: 1, socket: true, who: (*lab).readers,
+		goals: map[string]float64{nameSlower: 0.9, nameBoth: 0.9}},
+	{name: "1 row per transaction, 300 B, TLS", rows: 200_000, perTxn: 1, tls: true, who: (*lab).readers,
 		goals: map[string]float64{nameSlower: 0.9, nameBoth: 0.9}},
 	{name: "10 rows per transaction, 300 B", rows: 400_000, perTxn: 10, who: (*lab).everybody,
 		goals: map[string]float64{nameSlower: 0.9, nameBoth: 0.9}},

@@ -77,7 +77,7 @@ func (p Program) relay(ctx context.Context) error {
 	defer sender.Close()
 	open := p.openBehind
 	if p.Rows == 0 {
-		open = func(ctx context.Context) (*stream, error) { return p.open(ctx, nil, nil) }
+		open = func(ctx context.Context) (*stream, error) { return p.open(ctx, nil) }
 	}
 	s, err := open(ctx)
 	if err != nil {

@@ -3,7 +3,6 @@ package floor
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"syscall"
@@ -44,8 +43,8 @@ func (p Program) read(ctx context.Context) error {
 
 // openBehind starts a stream that is read at the pace of a reader that is far behind.
 func (p Program) openBehind(ctx context.Context) (*stream, error) {
-	paced := &pacedReader{pause: pause}
-	return p.open(ctx, func(ctx context.Context, network, addr string) (net.Conn, error) {
+	paced := &pacedConn{pause: pause}
+	s, err := p.open(ctx, func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) (err error) {
 			if network == "unix" {
 				paced.pause = unixPause
@@ -62,23 +61,27 @@ func (p Program) openBehind(ctx context.Context) (*stream, error) {
 		if err != nil {
 			return nil, err
 		}
-		return block(conn)
-	}, func(r io.Reader) io.Reader { paced.Reader = r; return paced })
+		paced.Conn, err = block(conn)
+		return paced, err
+	})
+	paced.streams = true
+	return s, err
 }
 
-// pacedReader lets the socket fill for a pause before each read that is likely to find little. The walsender sends every
+// pacedConn lets the socket fill for a pause before each read that is likely to find little. The walsender sends every
 // message by a system call of its own; a reader that wakes up for each one takes the processor that the walsender needs.
-type pacedReader struct {
-	io.Reader
-	pause time.Duration
-	full  bool // the last read may have left something
+type pacedConn struct {
+	net.Conn
+	streams bool // the login is over
+	pause   time.Duration
+	full    bool // the last read may have left something
 }
 
-func (p *pacedReader) Read(b []byte) (int, error) {
-	if !p.full {
+func (p *pacedConn) Read(b []byte) (int, error) {
+	if p.streams && !p.full {
 		time.Sleep(p.pause)
 	}
-	n, err := p.Reader.Read(b)
+	n, err := p.Conn.Read(b)
 	p.full = n >= receiveBuffer/4
 	return n, err
 }

@@ -28,9 +28,8 @@ type stream struct {
 	reported  time.Time
 }
 
-// open starts the stream, as soon as no other process has the slot. dial and wrap, if not nil, change how the connection
-// is made and read.
-func (p Program) open(ctx context.Context, dial pgconn.DialFunc, wrap func(io.Reader) io.Reader) (s *stream, err error) {
+// open starts the stream, as soon as no other process has the slot. dial, if not nil, makes the connection.
+func (p Program) open(ctx context.Context, dial pgconn.DialFunc) (s *stream, err error) {
 	config, err := pgconn.ParseConfig(p.DSN)
 	if err != nil {
 		return nil, err // pgconn leaves the password out
@@ -40,9 +39,6 @@ func (p Program) open(ctx context.Context, dial pgconn.DialFunc, wrap func(io.Re
 		config.DialFunc = dial
 	}
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		if wrap != nil {
-			r = wrap(r)
-		}
 		return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBuffer), w)
 	}
 	ctx, cancel := context.WithTimeout(ctx, slotTimeout)
