@@ -30,19 +30,16 @@ $(addprefix bin/,$(PROGRAMS)): bin/%:
 tools: # Install what the tests need and this machine lacks
 	@bash .ci/setup
 
-# Compiler and linker are a quarter of a test run; with more memory they collect less garbage. Not so the tests, which judge memory.
-ROOMY := -toolexec 'env GOGC=400'
-
 # What all tests run with; make check has vetted them. Those with servers mostly wait, so more of them run at once than
 # there are processors, and the longest begin first.
-TEST    := $(GO) test $(ROOMY) -vet=off -timeout $(TEST_TIMEOUT) -parallel 6 $(ARGS)
+TEST    := $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -parallel 6 $(ARGS)
 AT_ONCE  = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
 .PHONY: test
 test: tools ## Run all tests, the product's with the race detector, against real servers and the real Debezium
 	$(TEST) -p $(AT_ONCE) -race ./router/kafka $$($(GO) list ./... | grep -v /test/)
 	$(TEST) -p $(AT_ONCE) ./test/compat ./test/security ./test/pattern ./test/e2e ./test/...
-	cd test/deploy/lint && $(GO) test $(ROOMY) -timeout $(TEST_TIMEOUT) ./... # a module of its own
+	cd test/deploy/lint && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
 
 .PHONY: docs
 docs: ## Make what is generated in docs/ and deploy/ again
@@ -58,9 +55,9 @@ compat: tools ## Compare with the real Debezium only, byte for byte
 .PHONY: check
 check: ## Check formatting, go vet and staticcheck
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { printf 'not formatted by gofmt:\n%s\n' "$$unformatted" >&2; exit 1; }
-	$(GO) vet $(ROOMY) ./...
+	$(GO) vet ./...
 	@if command -v staticcheck >/dev/null; then echo staticcheck ./...; staticcheck ./...; \
-	else set -x; GOGC=400 $(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...; fi
+	else set -x; $(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...; fi
 
 .PHONY: quickstart
 quickstart: ## Show the relay at work on servers of its own; ARGS=-mode=polling without a slot

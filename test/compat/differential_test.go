@@ -112,11 +112,15 @@ func (tr *trial) fill(ctx context.Context, t *testing.T) {
 // of 1 to 10.
 func (tr *trial) insert(ctx context.Context, t *testing.T, first int) {
 	t.Helper()
+	lists := make([][]string, len(tr.tables))
+	for n, table := range tr.tables {
+		lists[n] = table.rows(first + n)
+	}
 	var rows []string
 	for i, left := 0, true; left; i++ {
 		left = false
-		for n, table := range tr.tables {
-			if list := table.rows(first + n); i < len(list) {
+		for _, list := range lists {
+			if i < len(list) {
 				rows, left = append(rows, list[i]), true
 			}
 		}

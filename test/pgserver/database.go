@@ -31,7 +31,11 @@ func (s *Server) DSN(database string) string {
 // CreateDatabase makes an empty database.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 	// template0 never has a session of somebody else on it, which would make the copy fail.
-	if err := s.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0"); err != nil {
+	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize() + " TEMPLATE template0"
+	if s.Major() >= 15 {
+		create += " STRATEGY file_copy" // as before 15; else it is 4 MB of WAL, which every walsender of the server reads
+	}
+	if err := s.Exec(ctx, create); err != nil {
 		return fmt.Errorf("create database %s: %w", name, err)
 	}
 	return nil
