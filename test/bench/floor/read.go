@@ -1,6 +1,7 @@
 package floor
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"net"
@@ -62,11 +63,19 @@ func (p Program) openBehind(ctx context.Context) (*stream, error) {
 			return nil, err
 		}
 		paced.Conn, err = block(conn)
-		return paced, err
+		return buffered{paced, bufio.NewReaderSize(paced, readBuffer)}, err
 	})
 	paced.streams = true
 	return s, err
 }
+
+// buffered reads all that is there, also for TLS, which asks for little at a time.
+type buffered struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+func (b buffered) Read(p []byte) (int, error) { return b.reader.Read(p) }
 
 // pacedConn lets the socket fill for a pause before each read that is likely to find little. The walsender sends every
 // message by a system call of its own; a reader that wakes up for each one takes the processor that the walsender needs.
