@@ -26,7 +26,7 @@ func (l *lab) findFacts(ctx context.Context) (f facts, err error) {
 	kilobytes, _ := strconv.Atoi(found("/proc/meminfo", `MemTotal:\s*(\d+)`))
 	f = facts{
 		Date: time.Now().UTC().Format(time.DateOnly), Debezium: debezium.Version(), Postgres: l.postgres.Major(),
-		Command: strings.Join(append([]string{"go run ./test/bench"}, os.Args[1:]...), " "),
+		Command: command(os.Args[1:]),
 		Machine: fmt.Sprintf("%d processors (%s), %d GB of memory", runtime.NumCPU(), found("/proc/cpuinfo", `model name\s*: (.*)`), kilobytes>>20),
 	}
 	version, err := exec.CommandContext(ctx, l.relay, "-version").Output()
@@ -42,6 +42,18 @@ func (l *lab) findFacts(ctx context.Context) (f facts, err error) {
 		_, f.Kafka, _ = strings.Cut(strings.TrimSuffix(filepath.Base(names[0]), ".jar"), "-")
 	}
 	return f, nil
+}
+
+// command repeats the run when it is given to a shell.
+func command(args []string) string {
+	text := "go run ./test/bench"
+	for _, arg := range args {
+		if strings.ContainsAny(arg, ` |()[]$*?\`) {
+			arg = "'" + arg + "'"
+		}
+		text += " " + arg
+	}
+	return text
 }
 
 // found is what the group of a pattern matches in a file of /proc; empty elsewhere than on Linux.
