@@ -130,18 +130,26 @@ func (s *socket) Read(p []byte) (int, error) {
 	return s.n, nil
 }
 
-// receive reads what is there, and reports whether that is an answer. The call cannot block, so
+// recv reads what is there, and reports whether that is an answer. The call cannot block, so
 // the runtime is not told of it: it would wake a thread to keep an eye on it.
-func (s *socket) receive(epoll uintptr) bool {
+func (s *socket) recv() bool {
 	for s.err = unix.EINTR; s.err == unix.EINTR; {
 		n, _, err := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))), uintptr(len(s.buf)), unix.MSG_DONTWAIT, 0, 0)
 		s.n, s.err = int(n), err
 	}
-	if s.err == unix.EAGAIN && s.silent {
-		s.silence(false)
-		return s.receive(epoll) // what came just before that may wake nobody
-	}
 	return s.err != unix.EAGAIN
+}
+
+// receive is recv; without an answer, it sees to it that the next one wakes the reader.
+func (s *socket) receive(epoll uintptr) bool {
+	if s.recv() {
+		return true
+	}
+	s.silence(false)
+	// What came just now may wake nobody. And gVisor's epoll wakes nobody a second time before it is asked.
+	var event unix.EpollEvent
+	ready, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&event)), 1, 0, 0, 0)
+	return ready != 0 && s.recv()
 }
 
 // Write implements net.Conn. It blocks a thread, for writeTimeout at most: what the reader

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -42,9 +43,11 @@ func TestSocket(t *testing.T) {
 					t.Fatalf("read %q, %v", buf[:n], err)
 				}
 			}
-			time.AfterFunc(10*time.Millisecond, func() { io.WriteString(there, "late") }) //nolint:errcheck // the read would not end
-			if n, err := s.Read(buf); err != nil || string(buf[:n]) != "late" {
-				t.Fatalf("what came after a sleep: %q, %v", buf[:n], err)
+			for range 3 {
+				time.AfterFunc(10*time.Millisecond, func() { io.WriteString(there, "late") }) //nolint:errcheck // the read would not end
+				if n, err := s.Read(buf); err != nil || string(buf[:n]) != "late" {
+					t.Fatalf("what came after a sleep: %q, %v", buf[:n], err)
+				}
 			}
 			waiting := time.AfterFunc(20*time.Millisecond, func() { s.SetReadDeadline(time.Unix(1, 0)) }) //nolint:errcheck // the read would not end
 			defer waiting.Stop()
@@ -59,6 +62,21 @@ func TestSocket(t *testing.T) {
 				t.Errorf("after the peer's end: %v", err)
 			}
 		})
+	}
+}
+
+// gVisor, the kernel of Cloud Run and GKE Sandbox, has an epoll of its own.
+func TestRowsArriveUnderGVisor(t *testing.T) {
+	t.Parallel()
+	sandboxed := func(args ...string) ([]byte, error) {
+		flags := []string{"--rootless", "--network=none", "--root", t.TempDir(), "do"}
+		return exec.CommandContext(t.Context(), "runsc", append(flags, args...)...).CombinedOutput()
+	}
+	if out, err := sandboxed(os.Args[0], "-test.list=^TestSocket$"); err != nil {
+		t.Skipf("runsc (Debian's package of gVisor) cannot run tests here: %v\n%s", err, out)
+	}
+	if out, err := sandboxed(os.Args[0], "-test.run=^TestSocket$", "-test.timeout=1m"); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
 
