@@ -47,7 +47,7 @@ var common = []string{
 var examples = []string{`# The first start, which makes the slot:
 outbox-relay -database.url postgres://relay@db:5432/shop \
   -table.include.list public.outbox -bootstrap.servers kafka:9092 -slot.create`,
-	`# Every other, with options from a file and a secret from another:
+	`# Every later start, with options from a file and a secret from another:
 OUTBOX_RELAY_DATABASE_PASSWORD_FILE=/run/secrets/pg \
   outbox-relay -config /etc/outbox-relay/outbox-relay.conf`,
 	`# What a Debezium connector's configuration comes to:
