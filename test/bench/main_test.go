@@ -75,7 +75,7 @@ func TestEverything(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	o, err := parse([]string{"-debezium=false", "-rows=300", "-rounds=1", "-seconds=1", "-shapes", "Unix|TLS|old|Avro", "-write"}, &stderr)
+	o, err := parse([]string{"-debezium=false", "-rows=300", "-rounds=1", "-seconds=1", "-shapes", "^1 row|100 kB|old|Avro", "-write"}, &stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,8 @@ func TestEverything(t *testing.T) {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	for _, want := range []string{
-		`\| 1 row per transaction, 300 B, Unix socket +\| outbox-relay +\| [\d,]+ +\|`, `\| 1 row per transaction, 300 B, TLS +\| outbox-relay`,
+		`\| 1 row per transaction, 300 B, Unix socket +\| outbox-relay +\| [\d,]+ +\|`, `\| 10 rows per transaction, 100 kB +\| outbox-relay`,
+		`\| 1 row per transaction, 300 B, TLS +\| outbox-relay`,
 		`\| row leases +\| \d`, `\| outbox-relay, Avro +\| \d`, `\| 500 rows/s +\| outbox-relay +\| \d`, `\| 500 rows/s +\| recovery after kill -9`,
 	} {
 		if !regexp.MustCompile(want).Match(stdout.Bytes()) {
