@@ -23,7 +23,7 @@ const (
 	refusedFor = time.Minute
 	// maxKnown bounds what is remembered. Beyond it everything is asked for anew, which
 	// a registry answers with the same ids.
-	maxKnown = 1 << 15
+	maxKnown = 1 << 16
 	// logAgain is the pause between two lines about the same trouble.
 	logAgain = 30 * time.Second
 )
@@ -53,8 +53,9 @@ type Status struct {
 // question asks for the id of a schema: by its text, because equal schemas may have
 // several addresses.
 type question struct {
-	side        *side
-	topic, text string
+	side           *side
+	topic, subject string // one of them
+	text           string
 }
 
 // answer is what is known about one. Registry's lock covers it.
@@ -106,17 +107,19 @@ func (r *Registry) Status() Status {
 
 // find returns what is known about a schema under a topic. The lock is held.
 func (r *Registry) find(q question, of *schema.Registered) *answer {
-	a := r.known[q]
-	if a == nil {
-		if len(r.known) >= maxKnown {
-			clear(r.known)
-		}
-		a = &answer{}
-		a.subject, a.refused = q.side.subject(q.topic, of)
-		a.known = a.refused != nil // of this configuration, for ever
-		r.known[q] = a
+	if a := r.known[q]; a != nil {
+		return a
 	}
-	return a
+	if len(r.known) >= maxKnown {
+		clear(r.known)
+	}
+	subject, err := q.side.subject(q.topic, of)
+	shared := question{side: q.side, subject: subject, text: q.text} // several topics may have one subject
+	if r.known[shared] == nil || err != nil {
+		r.known[shared] = &answer{subject: subject, refused: err, known: err != nil} // such a refusal stands for ever
+	}
+	r.known[q] = r.known[shared]
+	return r.known[q]
 }
 
 // resolve asks until there is an answer or ctx is done. An outage is asked through,

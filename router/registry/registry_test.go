@@ -135,6 +135,41 @@ func TestEachSchemaIsAskedForOnceAndTheOrderStays(t *testing.T) {
 	}
 }
 
+// A registry judges a schema by the versions before it, so their order decides which events it refuses.
+func TestVersionsOfASubjectFollowTheOrderOfEvents(t *testing.T) {
+	s := newStand(t, nil)
+	var failed atomic.Bool
+	s.fake.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
+		first := !failed.Swap(true) // the others get the time to overtake it
+		if first {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		return first
+	})
+	var messages []*kafka.Message
+	for i := range 20 {
+		m := message("a", "x")
+		m.ValueSchema = bind(&schema.Schema{Type: schema.TypeStruct, Name: fmt.Sprintf("V%d", i+1)}).Registered()
+		messages = append(messages, m)
+	}
+	for i, m := range s.take(t, messages...) {
+		if got, _ := s.fake.GetSchema("a-value", i+1); got.ID != id(m) {
+			t.Fatalf("version %d is %s, want %s", i+1, got.Schema.Schema, m.ValueSchema.Text)
+		}
+	}
+}
+
+func TestTopicsThatShareASubjectAskOnce(t *testing.T) {
+	s := newStand(t, func(c *registry.Config) { c.Strategy = "RecordNameStrategy" })
+	a, b := message("a", "x"), message("b", "x")
+	a.ValueSchema = bind(&schema.Schema{Type: schema.TypeStruct, Name: "Order"}).Registered()
+	b.ValueSchema = a.ValueSchema
+	s.take(t, a, b)
+	if id(a) == 0 || id(a) != id(b) || s.asked.Load() != 1 {
+		t.Errorf("ids %d and %d after %d requests", id(a), id(b), s.asked.Load())
+	}
+}
+
 func TestAwayIsWaitedFor(t *testing.T) {
 	s := newStand(t, nil)
 	var left atomic.Int64

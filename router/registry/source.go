@@ -21,6 +21,7 @@ type source struct {
 	kafka.Source
 	registry *Registry
 	ask      func(*side, *answer, *schema.Registered)
+	turns    map[string]chan struct{} // by subject; closed when the last question about it has ended
 	waiting  []*kafka.Message
 	room     []*kafka.Message
 	last     struct{ key, value found } // of the message before: topics come in runs
@@ -37,10 +38,17 @@ type found struct {
 func (r *Registry) Source(ctx context.Context, src kafka.Source, wake func()) (with kafka.Source, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
-	s := &source{Source: src, registry: r, room: make([]*kafka.Message, 0, 1024)}
+	s := &source{Source: src, registry: r, turns: map[string]chan struct{}{}, room: make([]*kafka.Message, 0, 1024)}
 	s.ask = func(side *side, a *answer, of *schema.Registered) {
 		a.asking = true
+		// A registry judges a schema by the versions before it: those of one subject go in the order of their events.
+		before, done := s.turns[a.subject], make(chan struct{})
+		s.turns[a.subject] = done
 		asking.Go(func() {
+			defer close(done)
+			if before != nil {
+				<-before
+			}
 			r.resolve(ctx, side, a, of)
 			wake()
 		})
@@ -67,6 +75,7 @@ func (s *source) Take(dst []*kafka.Message) []*kafka.Message {
 		return dst
 	}
 	s.waiting = nil // its memory was for an outage
+	clear(s.turns)
 	first := len(dst)
 	dst = s.Source.Take(dst)
 	for i := first; i < len(dst); i++ {
@@ -111,7 +120,7 @@ func (s *source) answers(m *kafka.Message) (key, value *answer) {
 }
 
 func (s *source) answer(side *side, topic string, of *schema.Registered, last *found) *answer {
-	q := question{side, topic, of.Text}
+	q := question{side: side, topic: topic, text: of.Text}
 	if last.question == q && last.known && last.refused == nil {
 		return last.answer
 	}
