@@ -135,8 +135,7 @@ func splitList(list string) ([]string, error) {
 // Match reports whether an expression matches the name.
 func (l List) Match(name string) bool {
 	for _, re := range l.patterns {
-		// Matching fails only when a limit of time is set, and none is.
-		if ok, err := re.Matches(name); ok && err == nil {
+		if ok, _ := re.Matches(name); ok { // what CompileFold makes never fails
 			return true
 		}
 	}

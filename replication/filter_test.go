@@ -3,6 +3,7 @@ package replication_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -110,5 +111,21 @@ func TestListRefuses(t *testing.T) {
 	empty, err := replication.ParseList(" , ")
 	if err != nil || !empty.Empty() {
 		t.Errorf("got %v, %v, want an empty list", empty, err)
+	}
+}
+
+// A list that gave up would skip events without a word. A machine that stands still makes any pattern slow.
+func TestSlowPatternStillMatches(t *testing.T) {
+	t.Parallel()
+	list, err := replication.ParseList(`(?=a)(a|aa)+b|a*`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, took := "a", time.Duration(0); took < 1300*time.Millisecond; name += "a" {
+		began := time.Now()
+		if !list.Match(name) {
+			t.Fatalf("no match for %s after %s", name, time.Since(began))
+		}
+		took = time.Since(began)
 	}
 }

@@ -35,20 +35,23 @@ type engine interface {
 }
 
 // Compile translates a Java pattern. What has no translation is an error with its name.
-func Compile(pattern string) (*Regexp, error) { return compile(pattern, "") }
+func Compile(pattern string) (*Regexp, error) { return compile(pattern, "", matchLimit) }
 
 // CompileFold is Compile for names that match without regard to case, as in
-// Debezium's table lists.
-func CompileFold(pattern string) (*Regexp, error) { return compile(pattern, "(?i)") }
+// Debezium's table lists. It has no limit of time, so matching never fails: a guess in the place
+// of an answer would skip an event, or send a column that is excluded.
+func CompileFold(pattern string) (*Regexp, error) {
+	return compile(pattern, "(?i)", regexp2.DefaultMatchTimeout)
+}
 
-func compile(pattern, flags string) (*Regexp, error) {
+func compile(pattern, flags string, limit time.Duration) (*Regexp, error) {
 	t, err := translate(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("regular expression %q: %w", pattern, err)
 	}
 	build := linear
 	if t.backtracking {
-		build = backtracking
+		build = func(pattern string) (engine, error) { return backtracking(pattern, limit) }
 	}
 	re := &Regexp{pattern: pattern, groups: t.groups, names: t.names}
 	if re.find, err = build(flags + t.out); err == nil {
@@ -103,12 +106,12 @@ func (e linearEngine) replaceFirst(text, template string) (string, error) {
 
 type backtrackingEngine struct{ *regexp2.Regexp }
 
-func backtracking(pattern string) (engine, error) {
+func backtracking(pattern string, limit time.Duration) (engine, error) {
 	re, err := regexp2.Compile(pattern, regexp2.RE2)
 	if err != nil {
 		return nil, err
 	}
-	re.MatchTimeout = matchLimit
+	re.MatchTimeout = limit
 	return backtrackingEngine{re}, nil
 }
 
