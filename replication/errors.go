@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -220,3 +221,9 @@ func (r *Remedy) Error() string {
 
 // Unwrap returns the error without the way out.
 func (r *Remedy) Unwrap() error { return r.Err }
+
+// GiveUpTransaction tells a person how to get past a transaction: the server skips one whose commit record starts before
+// the confirmed position.
+func GiveUpTransaction(slot string, commit pglogrepl.LSN) string {
+	return fmt.Sprintf("give the whole transaction up: stop the relay and run: SELECT pg_replication_slot_advance(%s, '%s')", Literal(slot), commit+1)
+}

@@ -169,11 +169,9 @@ func (s *Stream) handle(msg pgproto3.BackendMessage, h Handler) error {
 	return nil // ParameterStatus and the like
 }
 
-// lastResort gives up the transaction that is being read: the server skips one whose commit
-// record starts before the confirmed position.
+// lastResort gives up the transaction that is being read.
 func (s *Stream) lastResort() string {
-	return fmt.Sprintf("The last resort is to give the whole transaction up: stop the relay and run: SELECT pg_replication_slot_advance(%s, '%s')",
-		Literal(s.slot), s.dec.begin.CommitLSN+1)
+	return "The last resort is to " + GiveUpTransaction(s.slot, s.dec.begin.CommitLSN)
 }
 
 const (

@@ -107,6 +107,19 @@ func TestSendingAgainSaysWhatIsWrong(t *testing.T) {
 	r.resent(t, 1, r.topics()...)
 }
 
+// The slot has nothing to do with what is sent again: to advance it would skip events that were never sent.
+func TestSendingAgainNeverAdvisesToMoveTheSlot(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, setup{table: laxTable})
+	large := outbox.NewID()
+	r.run(t, `INSERT INTO outbox VALUES ($1, $2, 'k', 'Changed', repeat('x', 2000000))`, large, r.types[0])
+	p := r.launch(t, "-resend", "true", "-resend.confirm")
+	p.MustEnd(t, exitHuman, "-skip.id "+large)
+	if strings.Contains(p.Stderr(), "pg_replication_slot_advance") {
+		t.Error(p.Tail(3))
+	}
+}
+
 // TestSendingAgainIsStopped while no broker is there: it waits for one, and then says how far it has come.
 func TestSendingAgainIsStopped(t *testing.T) {
 	t.Parallel()

@@ -62,21 +62,24 @@ func (h *handler) place() Place { return Place{h.txn.CommitLSN, h.row + 1} }
 // dead-letter topic, if there is one and it is the event that is at fault; otherwise
 // the relay stops, and says what of which row cannot be relayed, and the way out.
 func (h *handler) deadLetter(f fault, err error) error {
-	if h.cfg.Errors.DeadLetters && (f != faultRow || errors.As(err, new(*router.RowError))) {
+	way := tolerate
+	if f == faultRow && !errors.As(err, new(*router.RowError)) {
+		way = "" // the row is not at fault
+	} else if h.cfg.Errors.DeadLetters {
 		topic := h.rec.Topic
 		h.writeRow()
 		return h.add(&h.rec, &kafka.Refusal{Stage: kafka.StageRoute, Topic: topic, Partition: -1, Reason: f.code, Detail: err.Error()})
 	}
-	at, slot := h.place(), h.slot
+	at := h.place()
 	what := fmt.Sprintf("event %d of transaction %s", at.Row, at.LSN)
 	switch {
 	case h.snapshot != nil:
 		what = fmt.Sprintf("row %d of the snapshot, in %s,", h.snapshot.rows+1, h.from.target.rel)
-		at, slot = Place{}, ""
+		at = Place{}
 	case h.from.target != nil:
 		what = fmt.Sprintf("row %d of transaction %s in %s", at.Row, at.LSN, h.from.target.rel)
 	}
-	return refuse(replication.Human.Problem(f.reason, "%s cannot be relayed: %w%s", what, err, wayOut(tolerate, slot, at, h.from.id())))
+	return refuse(replication.Human.Problem(f.reason, "%s cannot be relayed: %w%s", what, err, wayOut(way, h.slot, at, h.from.id())))
 }
 
 // writeRow makes a record of the event itself, for the dead-letter topic: its id

@@ -49,6 +49,8 @@ func classed(err error) error {
 		return replication.Refused.Problem("kafka", "%w", err)
 	case errors.As(err, &config):
 		return replication.Configuration.Problem("kafka", "%w", err)
+	case errors.As(err, new(*registry.DeniedError)):
+		return replication.Refused.Problem("schema_registry", "%w", err)
 	case errors.As(err, new(*registry.RefusedError)):
 		return replication.Human.Problem("record", "%w", err)
 	}
@@ -98,14 +100,13 @@ func (r *Relay) recovery(began replication.Position) func(confirmed pglogrepl.LS
 const tolerate = "send such events to a dead-letter topic with -errors.tolerance all -errors.deadletterqueue.topic.name TOPIC; "
 
 // wayOut is what can be done about an event that can never be sent: it is given up alone,
-// or with the rest of its transaction: the server skips a transaction whose commit record
-// starts before the confirmed position. slot is "" if there is none.
+// or with the rest of its transaction. slot is "" if there is none.
 func wayOut(before, slot string, at Place, id []byte) string {
 	out := ". Other ways out: " + before + "give this one up by starting once with " + skipOptions(at, id)
 	if slot == "" {
 		return out
 	}
-	return out + fmt.Sprintf("; or give its whole transaction up: stop the relay and run: SELECT pg_replication_slot_advance('%s', '%s')", slot, at.LSN+1)
+	return out + "; or " + replication.GiveUpTransaction(slot, at.LSN)
 }
 
 // brokerProblem classes what the producer gave up with. It tells a ConfigError only of

@@ -164,7 +164,7 @@ func (r *Relay) greetRegistry(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	if err := r.cfg.Registry.Greet(ctx); errors.As(err, new(*registry.DeniedError)) {
-		return replication.Refused.Problem("schema_registry", "%w", err)
+		return classed(err)
 	}
 	return nil
 }

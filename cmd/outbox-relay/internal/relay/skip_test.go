@@ -14,7 +14,7 @@ import (
 func wayOut(t *testing.T, err error) []string {
 	t.Helper()
 	_, options, _ := strings.Cut(err.Error(), "by starting once with ")
-	options, _, _ = strings.Cut(options, "; or give its whole transaction up")
+	options, _, _ = strings.Cut(options, "; or give the whole transaction up")
 	out, failed := exec.Command("sh", "-c", `printf '%s\n' `+options).Output()
 	words := strings.Split(strings.TrimSpace(string(out)), "\n")
 	if failed != nil || len(words) != 4 || words[0] != "-skip.lsn" || words[2] != "-skip.id" {

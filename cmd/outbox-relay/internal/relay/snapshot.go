@@ -63,7 +63,7 @@ func (r *Relay) snapshot(ctx context.Context, snap *start.Snapshot, p *reading) 
 	}
 	cancel(err)
 	if producerErr := wait(); producerErr != nil && errors.Is(err, errProducerEnded) {
-		err = brokerProblem(r.cfg.Replication.Slot, producerErr)
+		err = brokerProblem(h.slot, producerErr)
 	}
 	h.finish() // what was read and not handed on is unacknowledged too
 	p.last = string(bytes.Trim(h.rec.ID(), `"`))
@@ -73,6 +73,7 @@ func (r *Relay) snapshot(ctx context.Context, snap *start.Snapshot, p *reading) 
 func (r *Relay) newSnapshotHandler(f *flow, p *reading) *handler {
 	h := r.newHandler(f)
 	h.snapshot = p
+	h.slot = ""                                         // its rows are in no transaction of the slot: to advance that would skip other events
 	h.ask = func(*schema.Relation) error { return nil } // the snapshot has done it
 	return h
 }

@@ -136,7 +136,7 @@ func (t *target) outgrown(values []schema.Datum) bool {
 // tables are those that the source of a session has described.
 type tables struct {
 	cfg      *Config
-	slot     string                       // "" if the tables are polled
+	slot     string                       // "" where rows come from the tables, not from the WAL
 	ask      func(*schema.Relation) error // completes a description with what the catalog says now
 	outboxes *outboxes
 	targets  map[*schema.Relation]*target
