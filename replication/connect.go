@@ -53,9 +53,6 @@ func (c *Config) Validate() error {
 		errs = append(errs, fmt.Errorf("publication.name: %q is no publication name; it has 1 to 63 bytes", c.Publication))
 	}
 	errs = append(errs, c.Tables.Validate(), c.Messages.validate())
-	if c.StatusInterval < 0 {
-		errs = append(errs, fmt.Errorf("status.update.interval.ms: %s is negative", c.StatusInterval))
-	}
 	return errors.Join(errs...)
 }
 
@@ -107,7 +104,7 @@ func onlyPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	if conn.ParameterStatus("in_hot_standby") != "on" {
 		return nil
 	}
-	return &Problem{Transient, "standby", errors.New("it is a standby, and the slot that counts is the primary's; to read from a standby on purpose, put target_session_attrs=standby into the connection string")}
+	return &Problem{Transient, "standby", errors.New("it is a standby, and the slot that counts is the primary's; to read the WAL from a standby on purpose, put target_session_attrs=standby into the connection string")}
 }
 
 // Dial opens an ordinary connection, with the settings that the relay pins.

@@ -129,3 +129,16 @@ func TestSlowPatternStillMatches(t *testing.T) {
 		took = time.Since(began)
 	}
 }
+
+func TestParseName(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]replication.Name{
+		"outbox": {"public", "outbox"}, "shop.outbox": {"shop", "outbox"}, ` shop.Outbox `: {"shop", "Outbox"}, `"a.b".c`: {"a.b", "c"}, `a."b.c"`: {"a", "b.c"},
+		"": {}, ".": {}, "a.": {}, ".a": {}, "a.b.c": {}, `"a`: {}, `"a"b`: {}, `""`: {},
+	} {
+		got, err := replication.ParseName(text)
+		if got != want || (err != nil) != (want == replication.Name{}) {
+			t.Errorf("%q: %v, %v, want %v", text, got, err, want)
+		}
+	}
+}

@@ -1,9 +1,11 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -127,3 +129,24 @@ func Reading(rel *schema.Relation, err error) error {
 	}
 	return err
 }
+
+// Name is that of a table, with its schema.
+type Name struct{ Schema, Table string }
+
+// tableName is a name with or without its schema. A part in double quotes may have a dot in it.
+var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|([^".]+))$`)
+
+// ParseName reads schema.table, or table alone for the schema public. The parts are taken as they are.
+func ParseName(text string) (Name, error) {
+	m := tableName.FindStringSubmatch(strings.TrimSpace(text))
+	if m == nil {
+		return Name{}, errors.New("is not a table's name like schema.table; a part with a dot in it is in double quotes")
+	}
+	return Name{cmp.Or(m[1]+m[2], "public"), m[3] + m[4]}, nil
+}
+
+// String is schema.table, for messages.
+func (n Name) String() string { return n.Schema + "." + n.Table }
+
+// SQL is the name as an identifier.
+func (n Name) SQL() string { return Quote(n.Schema, n.Table) }

@@ -14,8 +14,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
@@ -56,9 +56,9 @@ func declare() (*options.Set, *settings) {
 func (s *settings) declareProof(g *options.Group) {
 	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "`slots` of the relays that must have confirmed a row before it goes, separated by commas")
 	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots; one for all, or one for each")
-	options.Parsed(g, &s.prune.Progress.Table, "progress.table", polling.DefaultProgress, "`table` in which polling relays keep how far they are", catalog.ParseName)
+	options.Parsed(g, &s.prune.Progress.Table, "progress.table", polling.DefaultProgress.String(), "`table` in which polling relays keep how far they are", replication.ParseName)
 	g.String(&s.prune.Progress.Column, "table.field.position", polling.DefaultPosition, "`column` that orders polling", options.NotEmpty())
-	options.Parsed(g, &s.prune.State, "state.table", "public.outbox_pruner", "`table` in which the pruner keeps what is proven", catalog.ParseName)
+	options.Parsed(g, &s.prune.State, "state.table", "public.outbox_pruner", "`table` in which the pruner keeps what is proven", replication.ParseName)
 	g.Duration(&s.prune.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the slots to confirm", options.AtLeast(time.Duration(0)))
 	options.Parsed(g, &s.prune.AssumeBefore, "assume.relayed.before", "", "with -once: take rows from before this `time` (2026-11-30T12:00:00Z) for relayed, without proof", parseTime)
 }
@@ -117,9 +117,9 @@ func (s *settings) role() string {
 }
 
 // parseNames reads tables separated by commas.
-func parseNames(text string) (names []catalog.Name, err error) {
+func parseNames(text string) (names []replication.Name, err error) {
 	for part := range strings.SplitSeq(text, ",") {
-		name, err := catalog.ParseName(part)
+		name, err := replication.ParseName(part)
 		if err != nil {
 			return nil, err
 		}

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/mattn/go-isatty"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
@@ -19,7 +18,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -52,30 +50,23 @@ func (s *settings) checkResend() error {
 
 // runResend is -resend: a relay of its own, whose router does a little more.
 func (s *settings) runResend(ctx context.Context, p daemon.Process) error {
-	s.selectResent()
-	producer, again, err := s.build(buildinfo.Registry("outbox_relay", version), logging.New(p.Stderr, s.log), nil)
-	if err != nil {
-		return daemon.Configuration(err)
-	}
-	defer producer.Close() //nolint:errcheck // everything was acknowledged, or the error says so
-	if err := again.Resend(ctx, func(topics map[string]int) error { return s.confirmResend(ctx, p, topics) }); err != nil {
+	if err := s.sendAgain(ctx, p); err != nil {
 		return &daemon.ExitError{Code: relay.ExitCode(err), Err: fmt.Errorf("resend: %w", err)}
 	}
 	return nil
 }
 
-// selectResent makes the snapshot one of what is to be sent again. A table that is polled knows its
-// order, and which events have yet to come for the first time.
-func (s *settings) selectResent() {
-	chosen := &s.relay.Replication.Selection
-	chosen.Where = s.resend.where
-	if s.relay.Mode != polling.Polls {
-		return
+func (s *settings) sendAgain(ctx context.Context, p daemon.Process) error {
+	s.relay.Polling = s.polls()
+	if err := s.relay.SelectResent(ctx, s.resend.where); err != nil {
+		return err
 	}
-	chosen.Where = "(" + chosen.Where + "\n) AND " + s.polls().Delivered()
-	if chosen.OrderBy == "" {
-		chosen.OrderBy = pgx.Identifier{s.polling.Position}.Sanitize()
+	producer, again, err := s.build(buildinfo.Registry("outbox_relay", version), logging.New(p.Stderr, s.log), nil)
+	if err != nil {
+		return daemon.Configuration(err)
 	}
+	defer producer.Close() //nolint:errcheck // everything was acknowledged, or the error says so
+	return again.Resend(ctx, func(topics map[string]int) error { return s.confirmResend(ctx, p, topics) })
 }
 
 // transforms mark each record, and put it where it is wanted; "" if nothing is sent again.

@@ -20,9 +20,9 @@ func word[T ~string](text string) (T, error) { return T(text), nil }
 
 func (s *settings) declarePolling(g *options.Group) {
 	p := &s.polling
-	options.Parsed(g, &s.relay.Mode, "mode", string(polling.Streams), "read events from the WAL, or poll the table", word[polling.Turn], options.OneOf(string(polling.Streams), string(polling.Polls)))
+	options.Parsed(g, &s.relay.Mode, "mode", string(polling.Streams), "read events from the WAL, or poll the table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
 	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "`column` that orders polling: a number that the INSERT draws from a sequence")
-	g.String(&p.Progress, "progress.table", polling.DefaultProgress, "`table` that keeps how far polling is, in a row named by slot.name")
+	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that keeps how far polling is, in a row named by slot.name", replication.ParseName)
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "time after which another polling relay takes over", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "longest pause between two looks at an idle table", options.AtLeast(time.Millisecond))
 }
@@ -88,7 +88,7 @@ func (s *settings) checkPolling() error {
 	if mode := s.relay.Replication.Snapshot; mode != start.NoData && mode != start.Initial {
 		return fmt.Errorf("snapshot.mode: %s is not for polling, which knows %s and %s", mode, start.NoData, start.Initial)
 	}
-	return s.polls().Validate()
+	return nil
 }
 
 // connection completes the slot's side with how to connect.

@@ -57,7 +57,7 @@ func (c *Config) find(ctx context.Context, conn *pgx.Conn) ([]*table, error) {
 	var found []*table
 	var t table
 	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.schema, &t.name, &t.partitioned, &t.mayRead, &t.column, &t.notNull, &t.sequence, &t.mayLook, &t.cache, &t.step, &t.last, &t.indexed}, func() error {
-		if c.Tables.Match(t.schema, t.name) && t.String() != c.Progress {
+		if c.Tables.Match(t.schema, t.name) && t.String() != c.Progress.String() {
 			one := t
 			found = append(found, &one)
 		}
@@ -80,7 +80,7 @@ func (c *Config) tablesOf(ctx context.Context, conn *pgx.Conn) ([]*table, error)
 		return nil, err
 	}
 	if len(tables) == 0 {
-		return nil, c.problem("table_missing", fmt.Errorf("no table matches %s; outbox-relay -mode polling -print-ddl prints the SQL of one", c.Tables))
+		return nil, c.problem("no_table", fmt.Errorf("no table matches %s; outbox-relay -mode polling -print-ddl prints the SQL of one", c.Tables))
 	}
 	var errs []error
 	for _, t := range tables {
@@ -161,12 +161,8 @@ func remedy(err error, sql ...string) error { return &replication.Remedy{Err: er
 
 // addProgress looks the rows of progress up, and reports what is wrong with them.
 func (c *Config) addProgress(ctx context.Context, conn *pgx.Conn, tables []*table) (wrong []error, _ error) {
-	id, err := ident(c.Progress)
-	if err != nil {
-		return nil, fmt.Errorf("progress.table: %w", err)
-	}
 	var there, may bool
-	err = conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(has_table_privilege(oid, 'SELECT') AND has_table_privilege(oid, 'UPDATE')), false) FROM pg_catalog.pg_class WHERE oid = to_regclass($1)`, id.Sanitize()).Scan(&there, &may)
+	err := conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(has_table_privilege(oid, 'SELECT') AND has_table_privilege(oid, 'UPDATE')), false) FROM pg_catalog.pg_class WHERE oid = to_regclass($1)`, c.Progress.SQL()).Scan(&there, &may)
 	role := replication.Quote(conn.Config().User)
 	switch {
 	case err != nil:
@@ -174,7 +170,7 @@ func (c *Config) addProgress(ctx context.Context, conn *pgx.Conn, tables []*tabl
 	case !there:
 		return append(wrong, fmt.Errorf("there is no table %s, which keeps how far the relay is; outbox-relay -mode polling -print-ddl prints its SQL", c.Progress)), nil
 	case !may:
-		return append(wrong, remedy(fmt.Errorf("role %s may not read and write %s", role, c.Progress), "GRANT SELECT, UPDATE ON "+id.Sanitize()+" TO "+role)), nil
+		return append(wrong, remedy(fmt.Errorf("role %s may not read and write %s", role, c.Progress), "GRANT SELECT, UPDATE ON "+c.Progress.SQL()+" TO "+role)), nil
 	}
 	var row table
 	err = replication.EachRow(ctx, conn, []any{&row.oid, &row.name, &row.mode, &row.done, &row.fresh, &row.owner, &row.gaps}, func() error {
@@ -185,10 +181,10 @@ func (c *Config) addProgress(ctx context.Context, conn *pgx.Conn, tables []*tabl
 			}
 		}
 		wrong = append(wrong, remedy(fmt.Errorf("%s was relayed by %s and is named by no option now, so its new events would not be sent: name it in table.include.list, or tell that it is given up", row.name, c.Name),
-			fmt.Sprintf("DELETE FROM %s WHERE name = %s AND outbox = %d", id.Sanitize(), replication.Literal(c.Name), row.oid)))
+			fmt.Sprintf("DELETE FROM %s WHERE name = %s AND outbox = %d", c.Progress.SQL(), replication.Literal(c.Name), row.oid)))
 		return nil
 	}, `SELECT outbox::oid, outbox::text, mode, done, fresh, coalesce(owner, ''),
-		(SELECT coalesce(sum(hi - lo + 1), 0)::int8 FROM unnest(gap_lo, gap_hi) gap(lo, hi)) FROM `+id.Sanitize()+` WHERE name = $1`, c.Name)
+		(SELECT coalesce(sum(hi - lo + 1), 0)::int8 FROM unnest(gap_lo, gap_hi) gap(lo, hi)) FROM `+c.Progress.SQL()+` WHERE name = $1`, c.Name)
 	if err != nil {
 		return nil, fmt.Errorf("read the progress: %w", err)
 	}

@@ -20,8 +20,6 @@ package polling
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -39,7 +37,7 @@ type Config struct {
 	Name     string              // slot.name: names the rows of the progress table
 	Owner    string              // names this process, and no other, to those that wait for its lease
 	Tables   *replication.Filter // which tables are outbox tables
-	Progress string              // progress.table
+	Progress replication.Name    // progress.table
 	Position string              // table.field.position
 
 	Before    bool                  // snapshot.mode initial: send the rows from before the set-up first
@@ -69,19 +67,9 @@ const (
 	askTimeout = 30 * time.Second
 )
 
-// Validate reports every mistake at once, each with the option it concerns.
-func (c *Config) Validate() error {
-	_, err := ident(c.Progress)
-	if err != nil {
-		err = fmt.Errorf("progress.table: %w", err)
-	}
-	return errors.Join(err, c.Tables.Validate())
-}
-
 // fill puts the progress table's name into a statement.
 func (c *Config) fill(sql string) string {
-	id, _ := ident(c.Progress) // Validate has refused another
-	return strings.ReplaceAll(sql, "$progress", id.Sanitize())
+	return strings.ReplaceAll(sql, "$progress", c.Progress.SQL())
 }
 
 // Reporter is told what happens, from the Source's goroutine.

@@ -17,44 +17,44 @@ import (
 )
 
 // A table can be relayed by polling and from the WAL by turns, while applications write.
-// Its row of progress says whose turn it is, and one UPDATE changes that, so a relay that
+// Its row of progress names the mode, and one UPDATE changes that, so a relay that
 // ends at any moment leaves a row that is true.
 
-// Turn is whose turn it is.
-type Turn string
+// Mode is how a table is relayed.
+type Mode string
 
-// What Turn can be, as the column mode has it.
+// What Mode can be, as the column mode has it.
 const (
-	Nobodys Turn = "" // there is no row: a relay from the WAL needs none
-	Polls   Turn = "polling"
-	Streams Turn = "replication"
+	NoMode  Mode = "" // there is no row: a relay from the WAL needs none
+	Polls   Mode = "polling"
+	Streams Mode = "replication"
 )
 
-// TurnOf asks the progress table. All rows of a relay say the same.
-func TurnOf(ctx context.Context, cfg Config) (Turn, error) {
-	id, err := ident(cfg.Progress)
-	if err != nil {
-		return Nobodys, fmt.Errorf("progress.table: %w", err)
-	}
+// ModeOf asks the progress table. All rows of a relay say the same.
+func ModeOf(ctx context.Context, cfg Config) (Mode, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := cfg.Dial(ctx)
 	if err != nil {
-		return Nobodys, err
+		return NoMode, err
 	}
 	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
 	var there bool
-	var turn Turn
+	var mode Mode
 	// By the catalog, which a role may read that has no right on the schema.
 	err = conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE n.nspname = $1 AND c.relname = $2)`, id[0], id[1]).Scan(&there)
+		WHERE n.nspname = $1 AND c.relname = $2)`, cfg.Progress.Schema, cfg.Progress.Table).Scan(&there)
 	if err == nil && there {
-		err = conn.QueryRow(ctx, `SELECT coalesce(max(mode), '') FROM `+id.Sanitize()+` WHERE name = $1`, cfg.Name).Scan(&turn)
+		err = conn.QueryRow(ctx, `SELECT coalesce(max(mode), '') FROM `+cfg.Progress.SQL()+` WHERE name = $1`, cfg.Name).Scan(&mode)
+	}
+	if err != nil && replication.Reason(err) == "privilege" {
+		role := replication.Quote(conn.Config().User)
+		err = remedy(err, "GRANT USAGE ON SCHEMA "+replication.Quote(cfg.Progress.Schema)+" TO "+role, "GRANT SELECT ON "+cfg.Progress.SQL()+" TO "+role)
 	}
 	if err != nil {
-		return Nobodys, fmt.Errorf("ask %s how the outbox is relayed: %w", cfg.Progress, err)
+		return NoMode, fmt.Errorf("ask %s how the outbox is relayed: %w", cfg.Progress, err)
 	}
-	return turn, nil
+	return mode, nil
 }
 
 // Crossing is what a relay that reads the WAL knows of the turns before and after its

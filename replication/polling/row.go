@@ -38,7 +38,7 @@ WHERE r.name = $1 AND r.outbox = free.outbox AND (SELECT count(*) FROM free) = c
 RETURNING r.outbox::oid, r.version, r.done, r.gap_lo, r.gap_hi, coalesce(free.owner, ''), coalesce(filter_until, '0/0')::text`
 
 // take takes the rows, by the tables' OIDs, if it is a mode's turn and nobody has a lease. There are none if not.
-func (c *Config) take(ctx context.Context, conn *pgx.Conn, mode Turn, lease time.Duration, tables []uint32) (map[uint32]row, error) {
+func (c *Config) take(ctx context.Context, conn *pgx.Conn, mode Mode, lease time.Duration, tables []uint32) (map[uint32]row, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	taken := make(map[uint32]row)
@@ -126,7 +126,7 @@ const noteSQL = `UPDATE $progress SET version = version + 1, done = $5, gap_lo =
 	WHERE name = $1 AND outbox = $2::oid AND owner = $3 AND version = $4`
 
 // note writes a record.
-func (c *Config) note(ctx context.Context, conn *pgx.Conn, r record, mode Turn, lease *time.Duration) error {
+func (c *Config) note(ctx context.Context, conn *pgx.Conn, r record, mode Mode, lease *time.Duration) error {
 	lo, hi := r.at.arrays()
 	tag, err := conn.Exec(ctx, c.fill(noteSQL), c.Name, r.of.oid, c.Owner, r.version, r.at.done, string(lo), string(hi), string(mode), lease, r.begun)
 	if err != nil {
@@ -139,7 +139,7 @@ func (c *Config) note(ctx context.Context, conn *pgx.Conn, r record, mode Turn, 
 }
 
 // leave gives the lease of all tables back, or of none, and the turn to a mode.
-func (c *Config) leave(ctx context.Context, conn *pgx.Conn, to Turn, records []record) error {
+func (c *Config) leave(ctx context.Context, conn *pgx.Conn, to Mode, records []record) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {

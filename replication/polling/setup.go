@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // The default names of the table that keeps the progress, and of the column that
 // gives the order.
-const (
-	DefaultProgress = "public.outbox_relay"
+var (
+	DefaultProgress = replication.Name{Schema: "public", Table: "outbox_relay"}
 	DefaultPosition = "position"
 )
 
@@ -37,11 +35,11 @@ CREATE INDEX IF NOT EXISTS $index ON $outbox ($position);
 
 // Setup says what a relay needs in the database.
 type Setup struct {
-	Name     string   // slot.name
-	Progress string   // progress.table, as schema.table
-	Position string   // table.field.position
-	Tables   []string // outbox tables, as schema.table
-	Role     string   // the relay's; "" if it owns everything
+	Name     string           // slot.name
+	Progress replication.Name // progress.table
+	Position string           // table.field.position
+	Tables   []string         // outbox tables, as schema.table
+	Role     string           // the relay's; "" if it owns everything
 
 	Partitioned bool // the tables are there, and partitioned
 }
@@ -50,14 +48,10 @@ type Setup struct {
 // database that has the outbox table. Each statement has a transaction of its own, and
 // a comment before it.
 func (s *Setup) SQL() (statements []string, _ error) {
-	progress, err := ident(s.Progress)
-	if err != nil {
-		return nil, fmt.Errorf("progress.table: %w", err)
-	}
 	b := new(strings.Builder)
-	b.WriteString(strings.ReplaceAll(progressSQL, "$progress", progress.Sanitize()))
+	b.WriteString(strings.ReplaceAll(progressSQL, "$progress", s.Progress.SQL()))
 	for _, name := range s.Tables {
-		outbox, err := ident(name)
+		outbox, err := onlyName(name)
 		if err != nil {
 			return nil, fmt.Errorf("table.include.list: %w", err)
 		}
@@ -71,27 +65,26 @@ func (s *Setup) SQL() (statements []string, _ error) {
 		if s.Role != "" {
 			sql += grantsSQL
 		}
-		b.WriteString(s.fill(sql, progress, outbox))
+		b.WriteString(s.fill(sql, outbox))
 	}
 	return strings.Split(strings.TrimSpace(b.String()), "\n\n"), nil // there are no blank lines within statements
 }
 
 // fill puts names into a statement, as identifiers and as literals.
-func (s *Setup) fill(sql string, progress, outbox pgx.Identifier) string {
+func (s *Setup) fill(sql string, outbox replication.Name) string {
 	return strings.NewReplacer(
-		"$progress", progress.Sanitize(), "$outbox", outbox.Sanitize(), "$position", replication.Quote(s.Position),
-		"$name", replication.Literal(s.Name), "$table", replication.Literal(outbox.Sanitize()), "$attribute", replication.Literal(s.Position),
-		"$schema", replication.Quote(outbox[0]), "$role", replication.Quote(s.Role),
-		"$index", replication.Quote(outbox[1]+"_"+s.Position),
+		"$progress", s.Progress.SQL(), "$outbox", outbox.SQL(), "$position", replication.Quote(s.Position),
+		"$name", replication.Literal(s.Name), "$table", replication.Literal(outbox.SQL()), "$attribute", replication.Literal(s.Position),
+		"$schema", replication.Quote(outbox.Schema), "$role", replication.Quote(s.Role),
+		"$index", replication.Quote(outbox.Table+"_"+s.Position),
 	).Replace(sql)
 }
 
-// ident takes schema.table apart. An expression of table.include.list that is only a
-// name with its dot escaped counts as one.
-func ident(name string) (pgx.Identifier, error) {
-	schema, table, ok := strings.Cut(strings.ReplaceAll(name, `\.`, "."), ".")
-	if !ok || schema == "" || table == "" || strings.ContainsAny(table, `.*+?()[]{}|\^`) {
-		return nil, fmt.Errorf("%q is not the name of a table, as schema.table", name)
+// onlyName takes an expression of table.include.list that is only schema.table, with its dot escaped or not.
+func onlyName(expression string) (replication.Name, error) {
+	name, err := replication.ParseName(strings.ReplaceAll(expression, `\.`, "."))
+	if err != nil || !strings.Contains(expression, ".") || strings.ContainsAny(name.String(), `*+?()[]{}|\^`) {
+		return name, fmt.Errorf("%q is not the name of a table, as schema.table", expression)
 	}
-	return pgx.Identifier{schema, table}, nil
+	return name, nil
 }

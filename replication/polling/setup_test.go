@@ -66,9 +66,9 @@ func TestSetupLeavesTheTurnToASlotOfThisDatabase(t *testing.T) {
 	if err := with.Connect(t).QueryRow(t.Context(), `SELECT slot_name FROM pg_create_logical_replication_slot(current_database(), 'pgoutput')`).Scan(&s.Name); err != nil {
 		t.Fatal(err)
 	}
-	for db, want := range map[*pgtest.DB]polling.Turn{with: polling.Streams, without: polling.Polls} {
+	for db, want := range map[*pgtest.DB]polling.Mode{with: polling.Streams, without: polling.Polls} {
 		setUp(t, db, s)
-		var turn polling.Turn
+		var turn polling.Mode
 		if err := db.Connect(t).QueryRow(t.Context(), `SELECT mode FROM outbox_relay`).Scan(&turn); err != nil {
 			t.Fatal(err)
 		}

@@ -44,9 +44,6 @@ const begin = 1
 // Open connects, checks the tables, and waits until this process leads. The caller
 // must Close the Source.
 func Open(ctx context.Context, cfg Config, report Reporter) (*Source, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
 	s := &Source{cfg: cfg, report: report, journal: journal{first: begin + 1}, batch: batch{most: cmp.Or(cfg.Batch, 1000), size: cmp.Or(cfg.BatchSize, 2<<20)}}
 	s.batch.limit = s.batch.most
 	if err := s.open(ctx); err != nil {

@@ -73,9 +73,6 @@ func (c *Config) sample(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, Sample)
 // Check returns the outbox tables, or everything that would keep a relay from polling
 // them, with the SQL that mends it. It changes nothing.
 func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
 	conn, err := cfg.Dial(ctx)
 	if err != nil {
 		return nil, err

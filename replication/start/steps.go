@@ -23,7 +23,7 @@ import (
 
 const markerSuffix = "_snapshot"
 
-// MarkerName is the name of the marker for a slot, by which the pruner knows it too. A long one is cut, and a hash
+// MarkerName is the name of the marker for a slot. A long one is cut, and a hash
 // keeps it apart from others that begin alike.
 func MarkerName(slot string) string {
 	const longest = 63 - len(markerSuffix)

@@ -150,7 +150,11 @@ func TestPartitionedTableIsPolled(t *testing.T) {
 		t.Errorf("it does not say how far it came: %s", line.Text)
 	}
 	late := r.insert(t, "a")
-	r.launch(t, "-mode", "polling", "-resend", "true -- all", "-resend.confirm").MustEnd(t, 0)
+	again := r.launch(t, "-resend", "true -- all", "-resend.confirm") // without -mode: the progress table knows
+	again.MustEnd(t, 0)
+	if want := `in the order of "position"`; !strings.Contains(again.Stdout(), want) {
+		t.Errorf("no %q in:\n%s", want, again.Stdout())
+	}
 	for _, id := range r.resent(t, len(rows), r.topics()...) {
 		if !slices.ContainsFunc(rows, func(row judge.Committed) bool { return row.ID == id }) {
 			t.Errorf("event %s was sent again, which the relay has not sent yet", id)

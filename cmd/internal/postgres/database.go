@@ -39,7 +39,7 @@ func (d *Database) Connect() (*pgx.ConnConfig, error) {
 		config.Password, err = d.Password()
 	}
 	if err != nil {
-		return nil, replication.Configuration.Problem("auth", "%w", err)
+		return nil, replication.Refused.Problem("auth", "%w", err)
 	}
 	return config, nil
 }

@@ -7,12 +7,9 @@
 package catalog
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -84,37 +81,16 @@ func LongWriter(ctx context.Context, conn *pgx.Conn, age time.Duration) (who str
 	return who, nil
 }
 
-// Name is that of a table, with its schema.
-type Name struct{ Schema, Table string }
-
-// tableName is a name with or without its schema. A part in double quotes may have a dot in it.
-var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|([^".]+))$`)
-
-// ParseName reads schema.table, or table alone for the schema public. The parts are taken as they are.
-func ParseName(text string) (Name, error) {
-	m := tableName.FindStringSubmatch(strings.TrimSpace(text))
-	if m == nil {
-		return Name{}, errors.New("is not a table's name like schema.table; a part with a dot in it is in double quotes")
-	}
-	return Name{cmp.Or(m[1]+m[2], "public"), m[3] + m[4]}, nil
-}
-
-// String is schema.table, for messages.
-func (n Name) String() string { return n.Schema + "." + n.Table }
-
-// SQL is the name as an identifier.
-func (n Name) SQL() string { return replication.Quote(n.Schema, n.Table) }
-
 // Table is a table that is pruned.
 type Table struct {
-	Name
+	replication.Name
 	OID         uint32
 	Partitioned bool // it has partitions
 	Partition   bool // it is one
 }
 
 // ReadTable looks a table up and refuses one that cannot be pruned, by whatever role.
-func ReadTable(ctx context.Context, conn *pgx.Conn, name Name) (*Table, error) {
+func ReadTable(ctx context.Context, conn *pgx.Conn, name replication.Name) (*Table, error) {
 	t := &Table{Name: name}
 	var kind string
 	var children bool
@@ -170,7 +146,7 @@ const leavesSQL = `WITH RECURSIVE up(leaf, rel, print, ground) AS (
 func (t *Table) Leaves(ctx context.Context, conn *pgx.Conn) (map[uint32]proof.Leaf, error) {
 	leaves := map[uint32]proof.Leaf{}
 	var oid uint32
-	var name Name
+	var name replication.Name
 	var kind string
 	var leaf proof.Leaf
 	var unlogged error
@@ -189,7 +165,7 @@ func (t *Table) Leaves(ctx context.Context, conn *pgx.Conn) (map[uint32]proof.Le
 }
 
 // checkLogged refuses a relation whose rows are in no WAL. kind is relkind and relpersistence.
-func checkLogged(name Name, kind string) error {
+func checkLogged(name replication.Name, kind string) error {
 	switch kind {
 	case "rp":
 		return nil

@@ -4,19 +4,6 @@ import (
 	"testing"
 )
 
-func TestParseName(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]Name{
-		"outbox": {"public", "outbox"}, "shop.outbox": {"shop", "outbox"}, ` shop.Outbox `: {"shop", "Outbox"}, `"a.b".c`: {"a.b", "c"}, `a."b.c"`: {"a", "b.c"},
-		"": {}, ".": {}, "a.": {}, ".a": {}, "a.b.c": {}, `"a`: {}, `"a"b`: {}, `""`: {},
-	} {
-		got, err := ParseName(text)
-		if got != want || (err != nil) != (want == Name{}) {
-			t.Errorf("%q: %v, %v, want %v", text, got, err, want)
-		}
-	}
-}
-
 // A reader that is seen to read other publications than the one that is named proves nothing.
 func TestMayRead(t *testing.T) {
 	t.Parallel()

@@ -167,7 +167,7 @@ func (t *Table) Ground(ctx context.Context, conn *pgx.Conn, server Server, publi
 
 // Progress is where relays that poll keep how far they are (package polling).
 type Progress struct {
-	Table  Name
+	Table  replication.Name
 	Column string // of the outbox, with the position
 }
 

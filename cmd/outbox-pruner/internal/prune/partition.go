@@ -8,13 +8,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // partition is one of a table that is partitioned by ranges of time. Its rows go with it.
 type partition struct {
-	catalog.Name
+	replication.Name
 	leaves []uint32
 	over   bool // its range ended longer than the retention ago
 }

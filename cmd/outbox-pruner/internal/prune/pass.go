@@ -35,7 +35,7 @@ type pass struct {
 const lockSpace = 0x6f627072 << 32
 
 // pass makes one pass over a table. Another pruner's pass in its place is a success.
-func (p *Pruner) pass(ctx context.Context, conn *pgx.Conn, name catalog.Name) error {
+func (p *Pruner) pass(ctx context.Context, conn *pgx.Conn, name replication.Name) error {
 	table, err := catalog.ReadTable(ctx, conn, name)
 	if err != nil {
 		return err

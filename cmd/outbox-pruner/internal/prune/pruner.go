@@ -30,10 +30,10 @@ type Slot struct {
 // Config is what a Pruner needs. Everything must be set.
 type Config struct {
 	Connect   func(ctx context.Context) (*pgx.Conn, error)
-	Tables    []catalog.Name
+	Tables    []replication.Name
 	Retention time.Duration // age at which rows go
 	Slots     []Slot
-	State     catalog.Name // table with the ledgers
+	State     replication.Name // table with the ledgers
 	Progress  catalog.Progress
 
 	BatchPages     int           // that one transaction goes through at most

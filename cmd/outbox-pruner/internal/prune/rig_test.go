@@ -158,10 +158,10 @@ func (r *rig) relay(slot string, changes int) []int64 {
 func (r *rig) config(change ...func(*prune.Config)) prune.Config {
 	c := prune.Config{
 		Connect:    r.dial("postgres"),
-		Tables:     []catalog.Name{{Schema: "public", Table: "outbox"}},
+		Tables:     []replication.Name{{Schema: "public", Table: "outbox"}},
 		Slots:      []prune.Slot{{Name: r.slot, Publication: "pub"}},
-		Progress:   catalog.Progress{Table: catalog.Name{Schema: "public", Table: "outbox_relay"}, Column: "position"},
-		State:      catalog.Name{Schema: "public", Table: "outbox_pruner"},
+		Progress:   catalog.Progress{Table: replication.Name{Schema: "public", Table: "outbox_relay"}, Column: "position"},
+		State:      replication.Name{Schema: "public", Table: "outbox_pruner"},
 		BatchPages: 64, ConfirmTimeout: 30 * time.Second, Interval: time.Second, Once: true,
 		Metrics: prune.NewMetrics(prometheus.NewRegistry()), Log: zerolog.New(r.log), Out: os.Stderr,
 	}

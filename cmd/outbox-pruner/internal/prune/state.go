@@ -10,13 +10,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // SetupSQL makes a role for the pruner of these tables, what it may, and the table of its state.
-func SetupSQL(role string, tables []catalog.Name, state catalog.Name) string {
+func SetupSQL(role string, tables []replication.Name, state replication.Name) string {
 	var b strings.Builder
 	role = replication.Quote(role)
 	fmt.Fprintf(&b, `-- As a superuser, or the administrator of a managed service:
@@ -40,11 +39,11 @@ GRANT EXECUTE ON FUNCTION pg_catalog.pg_stat_reset_replication_slot(text) TO %[1
 	return b.String()
 }
 
-func createState(state catalog.Name) string {
+func createState(state replication.Name) string {
 	return "CREATE TABLE " + state.SQL() + " (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())"
 }
 
-func grantState(role string, state catalog.Name) string {
+func grantState(role string, state replication.Name) string {
 	return fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT, INSERT, UPDATE ON %s TO %s", replication.Quote(state.Schema), role, state.SQL(), role)
 }
 

@@ -22,7 +22,6 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 	for _, sql := range statements {
 		r.db.Exec(t, sql)
 	}
-	r.config.Polling = &polling.Config{Name: slot, Progress: setup.Progress, Position: setup.Position, Tables: &r.config.Replication.Tables, Owner: "test", Dial: r.config.Replication.Dial}
 	r.config.Mode = polling.Polls
 	if report := r.run(t); len(find(report, "postgresql.start")) != 1 {
 		t.Errorf("a start is not foreseen:\n%s", text(t, report))
@@ -48,5 +47,20 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 	report = r.run(t)
 	if f := worst(t, report, "postgresql.publication"); f.Level != check.Warning || f.Repair == "" || report.ExitCode != 0 {
 		t.Errorf("a start polls until there is a publication:\n%s", text(t, report))
+	}
+}
+
+// A relay that reads the WAL must know whether the table was polled before.
+func TestProgressTableThatMayNotBeRead(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.db.Exec(t, "CREATE TABLE outbox_relay (name text, mode text)")
+	f := worst(t, r.run(t), "postgresql.mode")
+	if f.Level != check.Error {
+		t.Fatalf("a start would fail, but: %+v", f)
+	}
+	r.db.Exec(t, f.Repair)
+	if report := r.run(t); report.ExitCode != 0 {
+		t.Errorf("after %q:\n%s", f.Repair, text(t, report))
 	}
 }

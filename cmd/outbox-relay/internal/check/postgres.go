@@ -17,26 +17,22 @@ import (
 // postgres checks what the mode needs that a start would begin in, which is the one that the
 // progress table names, and what the mode needs that is asked for.
 func (n *notes) postgres(ctx context.Context) {
-	if n.Polling == nil {
-		n.replication(ctx)
-		return
-	}
-	turn, err := polling.TurnOf(ctx, *n.Polling)
-	if err != nil || turn == polling.Nobodys {
-		turn = n.Mode
-	}
-	if turn == polling.Polls || n.Mode == polling.Polls {
+	mode, _, err := n.ModeNow(ctx)
+	if mode == polling.Polls || n.Mode == polling.Polls {
 		n.polling(ctx)
 	}
-	if turn != n.Mode {
-		n.ok("mode", "a start goes on with -mode %s, and then changes to %s", turn, n.Mode)
+	if mode != n.Mode {
+		n.ok("mode", "a start goes on with -mode %s, and then changes to %s", mode, n.Mode)
 	}
-	if turn == polling.Polls { // until it can stream
-		n.Replication.CreateSlot, n.Replication.Snapshot = true, start.NoData // as the change does, which misses nothing
+	if mode == polling.Polls { // until it can stream
+		n.Replication = n.AfterPolling()
 		n.lenient = true
 	}
-	if turn == polling.Streams || n.Mode == polling.Streams {
+	if mode == polling.Streams || n.Mode == polling.Streams {
 		n.replication(ctx)
+	}
+	if err != nil && first(n.found) == 0 { // else its cause has most likely been told
+		n.fail("mode", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -55,6 +56,8 @@ func newRig(t *testing.T, server *pgserver.Server) *rig {
 	r.config.Replication.Connect = func() (*pgx.ConnConfig, error) {
 		return pgx.ParseConfig(strings.Replace(r.db.DSN, "postgres@", r.role+"@", 1))
 	}
+	c := &r.config.Replication
+	r.config.Mode, r.config.Polling = polling.Streams, &polling.Config{Name: c.Slot, Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: &c.Tables, Dial: c.Dial}
 	return r
 }
 

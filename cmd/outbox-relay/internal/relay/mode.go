@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -33,17 +34,18 @@ var (
 	errChangingMode = errors.New("changing the mode")
 )
 
-// turn is how the outbox is relayed now.
-func (r *Relay) turn(ctx context.Context) (polling.Turn, error) {
-	r.crossing = nil
-	if r.cfg.Polling == nil {
-		return polling.Nobodys, nil
-	}
-	turn, err := polling.TurnOf(ctx, *r.cfg.Polling)
-	if err == nil && turn == polling.Nobodys && r.cfg.Mode == polling.Polls {
-		turn = polling.Polls // which says what is missing
-	}
-	return turn, err
+// ModeNow is how the outbox is relayed now, for a start, a check and -resend alike. noted says that the progress table
+// names it; otherwise, and with an error, it is the mode that was asked for.
+func (c *Config) ModeNow(ctx context.Context) (mode polling.Mode, noted bool, err error) {
+	mode, err = polling.ModeOf(ctx, *c.Polling)
+	return cmp.Or(mode, c.Mode), mode != polling.NoMode, err
+}
+
+// AfterPolling is how the slot is made when the mode changes: what was there before has been polled.
+func (c *Config) AfterPolling() start.Config {
+	config := c.Replication
+	config.CreateSlot, config.Snapshot = true, start.NoData
+	return config
 }
 
 // changeMode prepares the other mode beside a session, if it was asked for, and ends the
@@ -65,10 +67,8 @@ func (r *Relay) changeMode(ctx context.Context, s Source, end context.CancelCaus
 
 // toReplication makes the slot, from which on the WAL has everything.
 func (r *Relay) toReplication(ctx context.Context, source *polling.Source) {
-	config := r.cfg.Replication
-	config.CreateSlot, config.Snapshot = true, start.NoData // what was there before has been polled
 	for {
-		s, err := start.Open(ctx, config, new(start.Memory), changeReporter{reporter{r}})
+		s, err := start.Open(ctx, r.cfg.AfterPolling(), new(start.Memory), changeReporter{reporter{r}})
 		if err == nil {
 			s.Close()
 			source.HandOver()

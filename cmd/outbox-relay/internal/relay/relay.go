@@ -49,8 +49,8 @@ var (
 // may be empty.
 type Config struct {
 	Replication     start.Config
-	Polling         *polling.Config // how a table is polled, and its progress found; nil without either
-	Mode            polling.Turn    // polling.Polls or polling.Streams; the progress table may name the other, which then changes
+	Polling         *polling.Config // how a table is polled, and its progress found
+	Mode            polling.Mode    // polling.Polls or polling.Streams; the progress table may name the other, which then changes
 	Router          *router.Router
 	ExcludeColumns  replication.List           // column.exclude.list: schema.table.column that the router does not see; may be empty
 	Unavailable     []byte                     // unavailable.value.placeholder
@@ -215,18 +215,19 @@ func (r *Relay) session(ctx context.Context) (unacked int, err error) {
 
 // open waits for a source. Without one and without an error there is nothing to relay.
 func (r *Relay) open(ctx context.Context) (s Source, unacked int, err error) {
-	turn, err := r.turn(ctx)
+	r.crossing = nil
+	mode, noted, err := r.cfg.ModeNow(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
-	if turn == polling.Polls {
+	if mode == polling.Polls {
 		return r.openPolling(ctx)
 	}
 	stream, unacked, err := r.start(ctx)
 	if stream == nil {
 		return nil, unacked, err
 	}
-	if turn == polling.Streams {
+	if noted {
 		if r.crossing, err = polling.Cross(ctx, *r.cfg.Polling); err != nil {
 			stream.Close() //nolint:errcheck // nothing was read
 			return nil, 0, err

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,23 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
+
+// SelectResent makes the snapshot one of the rows that fit a condition. A table that is polled knows its
+// order, and which events have yet to come for the first time.
+func (c *Config) SelectResent(ctx context.Context, where string) error {
+	mode, _, err := c.ModeNow(ctx)
+	chosen := &c.Replication.Selection
+	chosen.Where = where
+	if mode == polling.Polls {
+		chosen.Where = "(" + where + "\n) AND " + c.Polling.Delivered()
+		chosen.OrderBy = cmp.Or(chosen.OrderBy, replication.Quote(c.Polling.Position))
+	}
+	return err
+}
 
 // Resend sends the rows that Config.Replication.Selection chooses once more, as a snapshot
 // would, and returns when all are acknowledged. It may run beside a relay that streams: it

@@ -17,6 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -99,6 +100,7 @@ func (r *rig) start(t *testing.T) *running {
 	}
 	config.Replication, config.Router, config.Producer, config.Log = r.replication, route, producer, log
 	config.Limits = relay.Limits{Records: 1024, Bytes: 8 << 20}
+	config.Mode, config.Polling = polling.Streams, &polling.Config{Name: r.replication.Slot, Progress: polling.DefaultProgress, Dial: config.Replication.Dial}
 	config.ReadyMaxAge = time.Minute
 	if config.ShutdownTimeout == 0 {
 		config.ShutdownTimeout = 20 * time.Second

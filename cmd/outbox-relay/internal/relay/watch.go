@@ -15,6 +15,7 @@ import (
 const sampleEvery = 5 * time.Second
 
 // Watch keeps looking at the server from outside until ctx is done, for Status. A stream cannot tell that it is dead.
+// It looks for what the mode needs that was asked for, so a change of the mode that is stuck shows.
 func (r *Relay) Watch(ctx context.Context) {
 	if r.cfg.Mode == polling.Polls {
 		polling.Watch(ctx, *r.cfg.Polling, sampleEvery, func(s polling.Sample) { r.polled.Store(&s) })
