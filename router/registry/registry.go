@@ -133,7 +133,7 @@ func (r *Registry) resolve(ctx context.Context, s *side, a *answer, of *schema.R
 		return
 	}
 	failed := false
-	defer func() { r.recovered(failed) }()
+	defer func() { r.recovered(failed, ctx.Err() == nil) }()
 	pause := backoffFirst
 	for {
 		id, as, err := s.ask(ctx, a.subject, of)
@@ -191,7 +191,7 @@ func (r *Registry) failed(s *side, err error, first bool) {
 }
 
 // recovered takes a question that had failed off the account.
-func (r *Registry) recovered(failed bool) {
+func (r *Registry) recovered(failed, answered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !failed {
@@ -199,6 +199,8 @@ func (r *Registry) recovered(failed bool) {
 	}
 	if r.failing--; r.failing == 0 {
 		r.status.Failing = time.Time{}
+	}
+	if r.failing == 0 && answered {
 		r.log.Info().Str("registry", r.status.Registry).Msg("schema registry answers again")
 	}
 }

@@ -239,6 +239,23 @@ func TestLatestVersionIsWrittenBy(t *testing.T) {
 	}
 }
 
+func TestKeyOfADeadLetterIsReadableWithTheLatestVersion(t *testing.T) {
+	var config registry.Config
+	s := newStand(t, func(c *registry.Config) { c.AutoRegister, c.UseLatest = false, true; config = *c })
+	_, _, err := s.fake.RegisterSchema("a-key", sr.Schema{Schema: `["null","string"]`, Type: sr.TypeAvro})
+	if err == nil {
+		s.registry, err = registry.New(&config, &config, zerolog.Nop(), func(string) {})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := message("a", "its subject is missing")
+	m.Key, m.KeySchema = message("a", "key").Value, text.Registered()
+	if s.take(t, m); m.Refused == nil || string(m.Key) != "key" {
+		t.Errorf("key %q, refused: %+v", m.Key, m.Refused)
+	}
+}
+
 func TestWrongPasswordIsSaid(t *testing.T) {
 	fake := srfake.New(srfake.WithAuth("Basic cmVsYXk6czNjcmV0Ong=")) // relay:s3cret:x
 	t.Cleanup(fake.Close)

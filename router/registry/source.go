@@ -101,7 +101,8 @@ func (s *source) complete(m *kafka.Message) bool {
 	if key != nil && !key.known || value != nil && !value.known {
 		return false
 	}
-	if !key.fill(&m.Key) || !value.fill(&m.Value) {
+	if own := m.Key; !key.fill(&m.Key) || !value.fill(&m.Value) {
+		m.Key = own // as m.KeySchema reads it
 		s.refuse(m, key, value)
 	}
 	return true
