@@ -26,6 +26,8 @@ func (quiet) SlotCreated(string, pglogrepl.LSN, int64) {}
 
 func (quiet) WaitingForTransaction(int32, string, string, time.Duration) {}
 
+func (quiet) WaitingForSlot(string, int32, string) {}
+
 func (quiet) SnapshotBegins(string, pglogrepl.LSN, bool) {}
 
 // collector is a Handler that acknowledges everything at once.
@@ -326,8 +328,7 @@ func TestSilentStreamEnds(t *testing.T) {
 // table for much longer than it may be silent. Giving it up would make it begin
 // again, for ever. A timeout of the server's own far away keeps it from sending
 // anything meanwhile.
-func TestBusyServerIsNotGivenUp(t *testing.T) {
-	t.Parallel()
+func TestBusyServerIsNotGivenUp(t *testing.T) { // not parallel: its limits are a thirtieth of the real ones
 	db := pgtest.NewDB(t)
 	db.Exec(t, outboxTable)
 	db.Exec(t, `CREATE TABLE other (n int)`)

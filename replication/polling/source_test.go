@@ -142,7 +142,9 @@ func TestTakeover(t *testing.T) {
 	db := outboxDB(t)
 	h := newCollector()
 	h.held = true
-	first := run(t, config(t, db.DSN, "a"), newEvents(), h)
+	long := config(t, db.DSN, "a")
+	long.Lease = 6 * time.Second // so that the next one is there before its end
+	first := run(t, long, newEvents(), h)
 	write(t, db.Connect(t), "1", "2")
 	h.want(t, "1", "2")
 	first.end(t, false)
@@ -150,6 +152,9 @@ func TestTakeover(t *testing.T) {
 	report := newEvents()
 	second := run(t, config(t, db.DSN, "b"), report, newCollector())
 	rows(second).want(t, "1", "2")
+	if len(report.waits) == 0 || len(report.taken) == 0 {
+		t.Fatal("it has not told that it waited and took over")
+	}
 	if owner := <-report.waits; owner != "a" {
 		t.Errorf("waited for %q, want a", owner)
 	}

@@ -104,7 +104,7 @@ func (c *control) close() {
 }
 
 const (
-	idleCheck = 5 * time.Second // an idle producer asks the cluster this often whether it is there
+	idleCheck = 4 * time.Second // an idle producer asks the cluster this often whether it is there
 	patience  = 4 * time.Second // without any answer, until the cluster counts as gone
 )
 

@@ -193,10 +193,11 @@ func readAll(t testing.TB, from brokers, topic string) []*kgo.Record {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()
-	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var ends kadm.ListedOffsets
+	eventually(t, "every partition tells its end", func() bool {
+		ends, err = kadm.NewClient(client).ListEndOffsets(ctx, topic)
+		return err == nil && ends.Error() == nil
+	})
 	n := 0
 	ends.Each(func(o kadm.ListedOffset) { n += int(o.Offset) })
 	var all []*kgo.Record

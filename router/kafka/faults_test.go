@@ -101,7 +101,6 @@ func TestMissingPartitionInAnswer(t *testing.T) {
 			t.Parallel()
 			cl := newCluster(t, kfake.SeedTopics(1, "a"))
 			cfg := cl.config()
-			cfg.RequestTimeout = 200 * time.Millisecond
 			r := newRig(t, cfg)
 			cl.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				return c.answer(req), nil, true // once

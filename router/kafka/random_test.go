@@ -56,11 +56,19 @@ func (c *chaos) once() {
 		if code == kerr.MessageTooLarge {
 			topic = "a" // a lone dead letter that is too large is another story
 		}
+		partition := c.rand.Int32N(c.partitions)
 		c.Fault(kfake.Fault{
 			Keys: produceKey, Err: code, Topic: topic,
-			Partitions: []int32{c.rand.Int32N(c.partitions)}, Count: 1 + c.rand.IntN(3),
+			Partitions: []int32{partition}, Count: 1 + c.rand.IntN(3),
 			When: func(req kmsg.Request) bool { // a lone record that is too large is another story
-				return len(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records) > 2000
+				for _, t := range req.(*kmsg.ProduceRequest).Topics {
+					for _, p := range t.Partitions {
+						if p.Partition == partition && len(p.Records) <= 2000 {
+							return false
+						}
+					}
+				}
+				return true
 			},
 		})
 	case 3:

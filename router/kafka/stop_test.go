@@ -5,12 +5,14 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/faultproxy"
 )
 
@@ -121,13 +123,15 @@ func TestLateRequestDoesNotLandBehindNewerEvents(t *testing.T) {
 	frozen := make(chan struct{})
 	thaw := sync.OnceFunc(func() { close(frozen) })
 	defer thaw()
+	var arrived atomic.Bool
 	c.atProduce(func(n int) {
 		if n == 1 {
+			arrived.Store(true)
 			c.SleepControl(func() { <-frozen })
 		}
 	})
 	src.give(all[1])
-	eventually(t, "the request on its way", func() bool { return r.Status().InFlight == 1 })
+	eventually(t, "the request at the broker", arrived.Load)
 	run.stop(deadline)
 	src.rewind()
 	src.give(all[2:]...)
@@ -137,6 +141,12 @@ func TestLateRequestDoesNotLandBehindNewerEvents(t *testing.T) {
 	eventually(t, "the late request at the broker", func() bool { return late.Hits() == 1 })
 	src.given = all
 	checkOnce(t, c, "a", src)
+}
+
+// patient makes a stop that waits for an answer fail its test, on any machine.
+func patient(cfg kafka.Config) kafka.Config {
+	cfg.RequestTimeout, cfg.AbandonTimeout = time.Hour, time.Hour
+	return cfg
 }
 
 // A stop while there is no broker at all, and while one accepts connections but
@@ -149,10 +159,10 @@ func TestStopWithoutBroker(t *testing.T) {
 			c := newCluster(t)
 			c.refuse(!stall)
 			c.links[0].SetBoth(faultproxy.Faults{Stall: stall})
-			r := newRig(t, c.config())
+			r := newRig(t, patient(c.config()))
 			run := r.start(t, newSource(messages("a", 10, 1)...))
 			eventually(t, "all taken", func() bool { return r.Status().Queued == 10 })
-			run.stop(time.Second) // nothing is in flight
+			run.stop(8 * time.Second) // nothing is in flight
 		})
 	}
 }
@@ -162,7 +172,7 @@ func TestStopWithoutBroker(t *testing.T) {
 func TestStopBeforeConnected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
-	r := newRig(t, c.config())
+	r := newRig(t, patient(c.config()))
 	hang := make(chan struct{})
 	let := sync.OnceFunc(func() { close(hang) })
 	defer let()
@@ -177,7 +187,7 @@ func TestStopBeforeConnected(t *testing.T) {
 	src := newSource(messages("a", 10, 1)...)
 	run := r.start(t, src)
 	eventually(t, "a request at hand", func() bool { return r.Status().Requests == 1 })
-	run.stop(2 * time.Second)
+	run.stop(8 * time.Second)
 	let()
 	src.rewind()
 	src.give(messages("a", 20, 1)[10:]...)

@@ -204,7 +204,7 @@ func TestNullKeysAreSpread(t *testing.T) {
 
 func TestLinger(t *testing.T) {
 	t.Parallel()
-	const linger = 300 * time.Millisecond
+	const linger = 2 * time.Second
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := c.config()
 	cfg.Linger, cfg.BatchSize = linger, 1000
@@ -219,11 +219,15 @@ func TestLinger(t *testing.T) {
 	if took, n := time.Since(start), r.obs.count("sent ", "a"); took < linger || n != 1 {
 		t.Errorf("5 records that could wait for each other went out in %d batches, after %v", n, took)
 	}
-	start = time.Now()
-	src.give(messages("a", 1000, 1)...) // full batches leave at once
-	src.await(t, 5+900)
-	if took := time.Since(start); took > 10*linger {
-		t.Errorf("full batches waited: %v", took)
-	}
 	run.finish(src)
+}
+
+func TestFullBatchesDoNotLinger(t *testing.T) {
+	t.Parallel()
+	cfg := newCluster(t, kfake.SeedTopics(1, "a")).config()
+	cfg.Linger, cfg.BatchSize = time.Hour, 1000
+	src := newSource(messages("a", 300, 1)...)
+	run := newRig(t, cfg).start(t, src)
+	src.await(t, 200)
+	run.stop(deadline)
 }

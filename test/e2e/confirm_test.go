@@ -135,7 +135,7 @@ func TestSlowBrokerDoesNotCostTheConnection(t *testing.T) {
 	t.Parallel()
 	const size = 20_000
 	r := newRig(t, setup{fake: []kfake.Opt{}})
-	r.run(t, `ALTER DATABASE `+r.db.Name+` SET wal_sender_timeout = '2s'`)
+	r.run(t, `ALTER DATABASE `+r.db.Name+` SET wal_sender_timeout = '5s'`)
 	held, release := r.holdProduce(t)
 	p := r.stream(t, "-max.queue.size.in.bytes", "1048576", "-status.update.interval.ms", "500")
 	pid := scalar[int](t, r, `SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1`, r.slot)
@@ -144,7 +144,7 @@ func TestSlowBrokerDoesNotCostTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "a request is held", held)
-	throughout(t, 5*time.Second, func(ctx context.Context) error { return r.holds(`active_pid = $1`, pid)(ctx) })
+	throughout(t, 11*time.Second, func(ctx context.Context) error { return r.holds(`active_pid = $1`, pid)(ctx) })
 	release()
 	once(t, r.finish(t, p, r.committed(t)))
 }

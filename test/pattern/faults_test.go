@@ -124,7 +124,7 @@ func TestD_BrokerAwayLongerThanAnyTimeout(t *testing.T) {
 	spare.Await(t, 0, "waiting for the lease")
 
 	must(t, "kill the broker", broker.Kill(0))
-	over := time.After(4 * lease)
+	over := time.After(2 * lease)
 	for i, s := range stands {
 		s.trade(t, "during-")
 		relays[i].AwaitRed(t, patience)

@@ -25,7 +25,7 @@ import (
 const (
 	partitions = 4 // more than one, so that order is a matter of keys
 
-	lease = 2 * time.Second // short, so that a test outlasts it
+	lease = 4 * time.Second // short, so that a test outlasts it
 )
 
 // impatient makes every time limit of the relay a short one, so that a test of seconds outlasts them all.

@@ -117,7 +117,7 @@ func TestRealRegistry(t *testing.T) {
 	s.insert(t, "order", "k", `{"total": 14}`)
 	s.arrives(t, "order", `"k" {"total":12}`, `"k" {"total":12.5}`, `"k" {"total":14}`)
 	s.arrives(t, "dead", `k {"more":1,"total":13}`)
-	if !strings.Contains(s.relay.Stderr(), `order-value`) {
+	if _, err := s.relay.WaitLog(wait.Context(t, patience), 0, procs.Contains(`schema of subject \"order-value\"`)); err != nil {
 		t.Error("the log does not name the subject")
 	}
 

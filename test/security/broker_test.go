@@ -97,6 +97,15 @@ func (c *cluster) allow(t testing.TB, user, topic string, operations ...kmsg.ACL
 	if err != nil {
 		t.Fatalf("allow %s %v on %s: %v", user, operations, topic, err)
 	}
+	wait.Until(t, within, "the broker has the rights from its controller", func(ctx context.Context) error {
+		known, err := admin.DescribeACLs(ctx, acls)
+		for _, r := range known {
+			if len(r.Described) == 0 {
+				return fmt.Errorf("not %s yet", r.Operation)
+			}
+		}
+		return err
+	})
 }
 
 // outbox is a database that lets the relay in without proof, with a topic of its own.

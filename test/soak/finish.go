@@ -30,7 +30,7 @@ func (r *round) finish(ctx context.Context) {
 	r.mustStop(ctx)
 	r.mustNotRepeat(ctx)
 	r.judge(ctx)
-	if n := r.report.Repeats(); n > 0 && r.plan.gentle() {
+	if n := r.report.Repeats(); n > 0 && r.plan.gentle() && !r.unconfirmed.Load() {
 		r.fail("%d records were sent again though nothing broke", n)
 	}
 	if peak := r.relay.peak; peak > memoryLimit && !r.ignoreMemory {

@@ -83,11 +83,14 @@ func (r *relay) replace(next *procs.Proc) error {
 
 // stop sends SIGTERM and returns the exit code.
 func (r *relay) stop(ctx context.Context) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	if _, err := r.current().WaitAddr(ctx); err != nil { // by then it handles signals
+		return 0, err
+	}
 	if err := r.signal(syscall.SIGTERM); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
 	return r.current().Wait(ctx)
 }
 

@@ -71,6 +71,7 @@ func restartRelay(ctx context.Context, r *round, f fault) error {
 		return err
 	}
 	const unconfirmed = 4
+	r.unconfirmed.CompareAndSwap(false, code == unconfirmed)
 	if code != 0 && code != unconfirmed || code == unconfirmed && len(r.plan.faults) == 1 {
 		r.fail("exit code %d after SIGTERM in the middle of the load", code)
 	}

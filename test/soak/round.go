@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -29,6 +30,7 @@ type round struct {
 	report   judge.Report
 
 	ignoreMemory bool
+	unconfirmed  atomic.Bool // a relay has ended with the code that announces repeats
 
 	mu       sync.Mutex
 	began    time.Time

@@ -55,7 +55,7 @@ func TestNothingUnrelayedGoes(t *testing.T) {
 	}
 	t.Logf("go test -run TestNothingUnrelayedGoes -args -seed %d", seed)
 	w := newWorld(t, seed)
-	for range *stepsFlag {
+	for n := 0; n < *stepsFlag || w.gone == 0 && n < 3**stepsFlag; n++ {
 		w.step()
 		if t.Failed() {
 			t.Fatalf("seed %d, after:\n%v", seed, w.trail[max(0, len(w.trail)-40):])
@@ -302,6 +302,7 @@ func (w *world) between() {
 			w.trail = append(w.trail, thing.name)
 			w.next++
 			w.meanwhile(thing.sql, w.next)
+			w.exec(`CHECKPOINT`) // or a crash puts the slots back to before a time without the publication
 			w.committed[w.next] = strings.Contains(thing.sql, "(2)")
 			return
 		}

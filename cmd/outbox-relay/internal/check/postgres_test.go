@@ -178,6 +178,8 @@ func (quiet) SlotCreated(string, pglogrepl.LSN, int64) {}
 
 func (quiet) OrdinarySlot(string, string) {}
 
+func (quiet) WaitingForSlot(string, int32, string) {}
+
 func (quiet) SnapshotBegins(string, pglogrepl.LSN, bool) {}
 
 func (quiet) WaitingForTransaction(int32, string, string, time.Duration) {}

@@ -1,17 +1,17 @@
 package relay_test
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/test/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/kfaketest"
 	"github.com/outbox-relay/outbox-relay/test/load"
 )
@@ -70,9 +70,11 @@ func TestSnapshotJoinsTheStream(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.router.RouteTopicReplacement = "events"
-	writers := load.New(load.Config{DSN: r.db.DSN, Writers: 6, MaxRows: 8, Rows: 12_000, Keys: 100, SavepointShare: 0.4, RollbackShare: 0.1, Seed: 7})
+	writers := load.New(load.Config{DSN: r.db.DSN, Writers: 6, MaxRows: 8, RowsPerSecond: 4000, Keys: 100, SavepointShare: 0.4, RollbackShare: 0.1, Seed: 7})
 	written := make(chan error, 1)
-	go func() { written <- writers.Run(t.Context()) }()
+	writing, enough := context.WithCancel(t.Context())
+	defer enough()
+	go func() { written <- writers.Run(writing) }()
 	if err := writers.WaitRows(t.Context(), 2000); err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +82,10 @@ func TestSnapshotJoinsTheStream(t *testing.T) {
 	run := r.start(t)
 	run.streaming(t)
 	atStream := writers.Rows()
+	if err := writers.WaitRows(t.Context(), atStream+2000); err != nil {
+		t.Fatal(err)
+	}
+	enough()
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
@@ -109,15 +115,11 @@ func TestSnapshotJoinsTheStream(t *testing.T) {
 // starts one.
 func (r *rig) later(t *testing.T) (start func()) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
-	r.brokers = []string{fmt.Sprintf("127.0.0.1:%d", port)}
+	door := faultproxy.New(t, "")
+	r.brokers = []string{door.Addr()}
 	return func() {
-		bootstrap, cluster := kfaketest.New(t, 1, []string{r.topic}, kfake.Ports(port))
+		bootstrap, cluster := kfaketest.New(t, 1, []string{r.topic})
+		door.Forward(strings.Split(bootstrap, ",")[0])
 		r.brokers, r.cluster = strings.Split(bootstrap, ","), cluster
 	}
 }
