@@ -133,14 +133,14 @@ func compile(o Options) (*settings, error) {
 	for _, a := range s.additional {
 		s.enveloped = s.enveloped || a.place == inEnvelope
 	}
-	missing, err := choose("table.field.additional.missing", o.AdditionalMissing, "error", "ignore")
+	missing, err := choose("table.field.additional.missing", o.AdditionalMissing)
 	errs = append(errs, err)
 	s.ignoreMissing = missing == "ignore"
-	s.onUpdate, err = choose("table.op.invalid.behavior", o.OpInvalidBehavior, "warn", "error", "fatal")
+	s.onUpdate, err = choose("table.op.invalid.behavior", o.OpInvalidBehavior)
 	errs = append(errs, err)
 	s.expander, err = o.expander()
-	_, errColumns := choose("column.name.adjustment.mode", o.ColumnNameAdjustment, adjustments...)
-	_, errSchemas := choose("schema.name.adjustment.mode", o.SchemaNameAdjustment, adjustments...)
+	_, errColumns := choose("column.name.adjustment.mode", o.ColumnNameAdjustment)
+	_, errSchemas := choose("schema.name.adjustment.mode", o.SchemaNameAdjustment)
 	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.Types.Validate())
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -171,9 +171,9 @@ func (o *Options) contextHeaders() ([]Header, error) {
 
 // expander prepares JSON expansion, or returns nil if it is off.
 func (o *Options) expander() (*schema.Expander, error) {
-	null, errNull := choose("table.json.payload.null.behavior", o.JSONPayloadNull, "ignore", "optional_bytes")
-	empty, errEmpty := choose("table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray, "ignore", "optional_string")
-	names, errNames := choose("field.name.adjustment.mode", o.FieldNameAdjustment, adjustments...)
+	null, errNull := choose("table.json.payload.null.behavior", o.JSONPayloadNull)
+	empty, errEmpty := choose("table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray)
+	names, errNames := choose("field.name.adjustment.mode", o.FieldNameAdjustment)
 	if err := errors.Join(errNull, errEmpty, errNames); err != nil || !o.ExpandJSONPayload {
 		return nil, err
 	}
@@ -192,8 +192,20 @@ func (o *Options) checkConverters() error {
 		option("header.converter", o.HeaderConverter.Validate()))
 }
 
+// Choices are the values that each enumeration can have, by its option; the default is the first.
+var Choices = map[string][]string{
+	"table.field.additional.missing":          {"error", "ignore"},
+	"table.op.invalid.behavior":               {"warn", "error", "fatal"},
+	"table.json.payload.null.behavior":        {"ignore", "optional_bytes"},
+	"table.json.payload.empty.array.behavior": {"ignore", "optional_string"},
+	"field.name.adjustment.mode":              adjustments,
+	"column.name.adjustment.mode":             adjustments,
+	"schema.name.adjustment.mode":             adjustments,
+}
+
 // choose reads an enumeration.
-func choose(option, value string, allowed ...string) (string, error) {
+func choose(option, value string) (string, error) {
+	allowed := Choices[option]
 	v := strings.ToLower(strings.TrimSpace(value))
 	for _, a := range allowed {
 		if v == a {

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"bytes"
-	"fmt"
 	"math/big"
 	"math/bits"
 	"strconv"
@@ -18,7 +17,7 @@ func (o TypeOptions) numericKind(typmod int32) (kind, error) {
 	case "string":
 		return kind{schema: Schema{Type: TypeString}, decode: decodeDecimalString(typmod)}, nil
 	default:
-		return kind{}, fmt.Errorf("-decimal.handling.mode: %q is none of precise, double, string", o.DecimalHandling)
+		return kind{}, noChoice("decimal.handling.mode", o.DecimalHandling)
 	}
 	if typmod < 4 {
 		// A default would be a struct, which Debezium does not put into a schema.

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"unicode/utf16"
 )
@@ -19,7 +18,7 @@ func (o TypeOptions) hstoreKind() (kind, error) {
 			noDefault: true,
 		}, nil
 	}
-	return kind{}, fmt.Errorf("-hstore.handling.mode: %q is neither json nor map", o.HStoreHandling)
+	return kind{}, noChoice("hstore.handling.mode", o.HStoreHandling)
 }
 
 // decodeHStore reads "k"=>"v", "n"=>NULL. The pairs come in the order of Java's

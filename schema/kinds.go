@@ -13,13 +13,26 @@ import (
 // becomes. The zero value stands for Debezium's defaults, except
 // MoneyFractionDigits, which is used as it is.
 type TypeOptions struct {
-	DecimalHandling     string // decimal.handling.mode: precise (default), double, string
-	TimePrecision       string // time.precision.mode: adaptive (default), adaptive_time_microseconds, connect, isostring, microseconds, nanoseconds
-	BinaryHandling      string // binary.handling.mode: bytes (default), base64, base64-url-safe, hex
-	HStoreHandling      string // hstore.handling.mode: json (default), map
-	IntervalHandling    string // interval.handling.mode: numeric (default), string
+	DecimalHandling     string // decimal.handling.mode
+	TimePrecision       string // time.precision.mode
+	BinaryHandling      string // binary.handling.mode
+	HStoreHandling      string // hstore.handling.mode
+	IntervalHandling    string // interval.handling.mode
 	MoneyFractionDigits int    // money.fraction.digits: 2 in Debezium
 	IncludeUnknown      bool   // include.unknown.datatypes
+}
+
+// Choices are the values that each enumeration can have, by its option; the default is the first.
+var Choices = map[string][]string{
+	"decimal.handling.mode":  {"precise", "double", "string"},
+	"time.precision.mode":    {"adaptive", "adaptive_time_microseconds", "connect", "isostring", "microseconds", "nanoseconds"},
+	"binary.handling.mode":   {"bytes", "base64", "base64-url-safe", "hex"},
+	"hstore.handling.mode":   {"json", "map"},
+	"interval.handling.mode": {"numeric", "string"},
+}
+
+func noChoice(option, value string) error {
+	return fmt.Errorf("-%s: %q is none of %s", option, value, strings.Join(Choices[option], ", "))
 }
 
 // DefaultTypeOptions returns Debezium's defaults.

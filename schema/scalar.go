@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"time"
@@ -270,7 +269,7 @@ func (o TypeOptions) binaryKind(decode decodeFunc) (kind, error) {
 	case "hex":
 		k.decode = encoded(decode, hex.AppendEncode)
 	default:
-		return kind{}, fmt.Errorf("-binary.handling.mode: %q is none of bytes, base64, base64-url-safe, hex", o.BinaryHandling)
+		return kind{}, noChoice("binary.handling.mode", o.BinaryHandling)
 	}
 	return k, nil
 }

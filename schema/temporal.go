@@ -3,7 +3,6 @@ package schema
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -67,7 +66,7 @@ func (o TypeOptions) temporalKind(oid uint32, typmod int32) (kind, error) {
 	case "isostring":
 		return isoKinds[oid], nil
 	default:
-		return kind{}, fmt.Errorf("-time.precision.mode: %q is none of adaptive, adaptive_time_microseconds, connect, isostring, microseconds, nanoseconds", o.TimePrecision)
+		return kind{}, noChoice("time.precision.mode", o.TimePrecision)
 	}
 	switch {
 	case oid == pgtype.DateOID:
@@ -168,7 +167,7 @@ func (o TypeOptions) intervalKind() (kind, error) {
 	case "string":
 		return kind{schema: named(TypeString, "io.debezium.time.Interval"), decode: decodeIntervalISO}, nil
 	}
-	return kind{}, fmt.Errorf("-interval.handling.mode: %q is neither numeric nor string", o.IntervalHandling)
+	return kind{}, noChoice("interval.handling.mode", o.IntervalHandling)
 }
 
 // span is an interval in the parts that PostgreSQL prints. Each has its own sign.

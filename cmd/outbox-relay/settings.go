@@ -116,6 +116,7 @@ func (s *settings) declareLimits(g *options.Group) {
 
 func (s *settings) declareOperation(g *options.Group) {
 	s.web.Declare(g, ":9290")
+	g.Int(&s.maxTopics, "metrics.max-topics", relay.DefaultMaxTopics, "topics with metrics of their own; others are summed up", options.AtLeast(1), options.AtMost(10_000))
 	s.check.declare(g)
 	g.Duration(&s.relay.ReadyMaxAge, "ready.max-age", time.Minute, "age of the oldest unacknowledged event at which /readyz turns red", options.AtLeast(time.Millisecond))
 	s.log.Declare(g)

@@ -16,7 +16,7 @@ func (s *settings) declareKafka(g *options.Group) {
 	k := &s.kafka
 	g.List(&k.BootstrapServers, "bootstrap.servers", nil, "`host:port` of some brokers, separated by commas", options.Required())
 	g.String(&k.ClientID, "client.id", kafka.DefaultClientID, "`name` in the brokers' logs and quotas")
-	g.String(&k.CompressionType, "compression.type", "none", "how batches are compressed", options.OneOf("none", "gzip", "snappy", "lz4", "zstd"))
+	g.String(&k.CompressionType, "compression.type", "none", "how batches are compressed", options.OneOf(kafka.CompressionTypes...))
 	g.Int(&k.BatchSize, "batch.size", kafka.DefaultBatchSize, "`bytes` at which a partition's batch is full", options.AtLeast(1), options.AtMost(kafka.MaxSize))
 	g.Duration(&k.Linger, "linger.ms", 0, "how long a batch that is not full waits for more", options.AtLeast(time.Duration(0)), options.AtMost(time.Minute))
 	g.Int(&k.MaxRequestSize, "max.request.size", kafka.DefaultMaxRequestSize, "largest record, in `bytes` before compression", options.AtLeast(1), options.AtMost(kafka.MaxSize))
@@ -66,9 +66,8 @@ func (s *settings) declareErrors(g *options.Group) {
 	g.Bool(&d.LogEach, "errors.log.enable", false, "log every dead letter, instead of a summary")
 	g.Bool(&d.LogRecord, "errors.log.include.messages", false, "log its key and headers, too")
 	options.Parsed(g, &e.FailUnexpanded, "expand.json.failure", "pass", "a payload that cannot be expanded: pass sends it as text, as Debezium does; with fail it can never be sent", is("fail"), options.OneOf("pass", "fail"))
-	options.Parsed(g, &e.Skip.Place, "skip.lsn", "", "give up one event: its `LSN` and number, as the stop shows them", relay.ParsePlace)
+	options.Parsed(g, &e.Skip.Place, "skip.lsn", "", "give up one event: its `LSN` and number, such as 16/B374D848#2, from the error that stopped the relay", relay.ParsePlace)
 	g.String(&e.Skip.ID, "skip.id", "", "give up one event: its `id`; with skip.lsn both must fit")
-	g.Int(&s.maxTopics, "metrics.max-topics", relay.DefaultMaxTopics, "topics with metrics of their own; others are summed up", options.AtLeast(1), options.AtMost(10_000))
 }
 
 // checkErrors completes what the options come to, before the Kafka options are checked. Dead letters are kept out of a topic

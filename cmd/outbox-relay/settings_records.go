@@ -28,13 +28,13 @@ func (s *settings) declareRouter(g *options.Group) {
 	g.String(&o.EventPayload, "table.field.event.payload", o.EventPayload, "`column` that becomes the record's value")
 	g.String(&o.EventTimestamp, "table.field.event.timestamp", o.EventTimestamp, "timestamp `column` that becomes the record's time, instead of now")
 	g.String(&o.AdditionalPlacement, "table.fields.additional.placement", o.AdditionalPlacement, "more columns to send: column:header:alias, column:envelope:alias, column:partition")
-	g.String(&o.AdditionalMissing, "table.field.additional.missing", o.AdditionalMissing, "what to do if an additional column is missing", options.OneOf("error", "ignore"))
+	choice(g, router.Choices, &o.AdditionalMissing, "table.field.additional.missing", "what to do if an additional column is missing")
 	g.String(&o.RouteByField, "route.by.field", o.RouteByField, "`column` that chooses the topic")
 	g.String(&o.RouteTopicRegex, "route.topic.regex", o.RouteTopicRegex, "Java regular `expression` for its whole value; a value that does not match is the topic")
 	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` for a value that matches; groups are $1 or ${name}")
 	g.Bool(&o.RouteTombstoneOnEmptyPayload, "route.tombstone.on.empty.payload", false, "send null for a payload that is NULL or blank")
 	g.String(&o.TraceField, "tracing.span.context.field", "", "`column` with the trace's context (Quarkus: tracingspancontext); becomes the header traceparent")
-	g.String(&o.OpInvalidBehavior, "table.op.invalid.behavior", o.OpInvalidBehavior, "at an UPDATE of the outbox, which is not relayed: log it, or stop", options.OneOf("warn", "error", "fatal"))
+	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "at an UPDATE of the outbox, which is not relayed: log it, or stop")
 }
 
 // declareExpansion adds the options of payloads that are more than text.
@@ -42,11 +42,11 @@ func (s *settings) declareExpansion(g *options.Group) {
 	o := &s.router
 	g.String(&o.EventSchemaVersion, "table.field.event.schema.version", "", "int4 `column` with the version of the envelope's schema")
 	g.Bool(&o.ExpandJSONPayload, "table.expand.json.payload", false, "send a JSON payload as a structure, for value.converter json")
-	g.String(&o.JSONPayloadNull, "table.json.payload.null.behavior", o.JSONPayloadNull, "what becomes of null fields when expanding", options.OneOf("ignore", "optional_bytes"))
-	g.String(&o.JSONPayloadEmptyArray, "table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray, "what becomes of empty arrays when expanding", options.OneOf("ignore", "optional_string"))
-	g.String(&o.FieldNameAdjustment, "field.name.adjustment.mode", o.FieldNameAdjustment, "how names of expanded fields are adjusted", options.OneOf("none", "avro", "avro_unicode"))
-	g.String(&o.ColumnNameAdjustment, "column.name.adjustment.mode", o.ColumnNameAdjustment, "how names of columns are adjusted before other options name them (field.name.adjustment.mode of Debezium's connector)", options.OneOf("none", "avro", "avro_unicode"))
-	g.String(&o.SchemaNameAdjustment, "schema.name.adjustment.mode", o.SchemaNameAdjustment, "how the name of the envelope's schema is adjusted", options.OneOf("none", "avro", "avro_unicode"))
+	choice(g, router.Choices, &o.JSONPayloadNull, "table.json.payload.null.behavior", "what becomes of null fields when expanding")
+	choice(g, router.Choices, &o.JSONPayloadEmptyArray, "table.json.payload.empty.array.behavior", "what becomes of empty arrays when expanding")
+	choice(g, router.Choices, &o.FieldNameAdjustment, "field.name.adjustment.mode", "how names of expanded fields are adjusted")
+	choice(g, router.Choices, &o.ColumnNameAdjustment, "column.name.adjustment.mode", "how names of columns are adjusted before other options name them (field.name.adjustment.mode of Debezium's connector)")
+	choice(g, router.Choices, &o.SchemaNameAdjustment, "schema.name.adjustment.mode", "how the name of the envelope's schema is adjusted")
 	g.String(&o.TopicPrefix, "topic.prefix", "", "`name` of the source, in the envelope's schema name and the context headers")
 }
 
@@ -72,11 +72,11 @@ func parsePlaceholder(text string) ([]byte, error) {
 // declareTypes adds the options that say how columns are read.
 func (s *settings) declareTypes(g *options.Group) {
 	t := &s.router.Types
-	g.String(&t.DecimalHandling, "decimal.handling.mode", "precise", "how numeric columns are sent", options.OneOf("precise", "double", "string"))
-	g.String(&t.TimePrecision, "time.precision.mode", "adaptive", "how temporal columns are sent", options.OneOf("adaptive", "adaptive_time_microseconds", "connect", "isostring", "microseconds", "nanoseconds"))
-	g.String(&t.BinaryHandling, "binary.handling.mode", "bytes", "how bytea columns are sent", options.OneOf("bytes", "base64", "base64-url-safe", "hex"))
-	g.String(&t.HStoreHandling, "hstore.handling.mode", "json", "how hstore columns are sent", options.OneOf("json", "map"))
-	g.String(&t.IntervalHandling, "interval.handling.mode", "numeric", "how interval columns are sent", options.OneOf("numeric", "string"))
+	choice(g, schema.Choices, &t.DecimalHandling, "decimal.handling.mode", "how numeric columns are sent")
+	choice(g, schema.Choices, &t.TimePrecision, "time.precision.mode", "how temporal columns are sent")
+	choice(g, schema.Choices, &t.BinaryHandling, "binary.handling.mode", "how bytea columns are sent")
+	choice(g, schema.Choices, &t.HStoreHandling, "hstore.handling.mode", "how hstore columns are sent")
+	choice(g, schema.Choices, &t.IntervalHandling, "interval.handling.mode", "how interval columns are sent")
 	g.Int(&t.MoneyFractionDigits, "money.fraction.digits", 2, "`digits` behind the point of money columns", options.AtLeast(0))
 	g.Bool(&t.IncludeUnknown, "include.unknown.datatypes", false, "send columns of types that Debezium does not know, as bytes")
 }
@@ -262,4 +262,9 @@ func (s *settings) registry(log zerolog.Logger, requests *prometheus.CounterVec)
 		return nil, err
 	}
 	return registry.New(configs[0], configs[1], log, func(result string) { requests.WithLabelValues(result).Inc() })
+}
+
+// choice declares an option whose values stand in the package that acts on them.
+func choice(g *options.Group, choices map[string][]string, dst *string, name, help string) {
+	g.String(dst, name, choices[name][0], help, options.OneOf(choices[name]...))
 }

@@ -56,7 +56,8 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 		for range billingEnded { // it still uses the client
 		}
 	}()
-	fmt.Fprint(s.out, "The shop sells an order a second; the time is from its commit to billing's. Ctrl-C ends it.\n\n")
+	fmt.Fprint(s.out, "A shop sells an order a second. Each has three events: it is placed, an item is added, it is shipped.\n"+
+		"A line is an event that a consumer has read from Kafka, with the time since its commit. Ctrl-C ends it.\n\n")
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var late <-chan time.Time
@@ -105,5 +106,5 @@ func (s *shop) sell(ctx context.Context) error {
 func (s *shop) show(e billing.Event) {
 	s.open--
 	took := time.Since(s.committed[e.Order])
-	fmt.Fprintf(s.out, "%s  %7.2f ms  order %-4s  event %d: %-8s  %4d cents\n", time.Now().Format("15:04:05.000"), took.Seconds()*1000, e.Order, e.Sequence, e.State, e.Total)
+	fmt.Fprintf(s.out, "%s  %7.2f ms  order %-4s  after event %d: %-8s  %4d cents\n", time.Now().Format("15:04:05.000"), took.Seconds()*1000, e.Order, e.Sequence, e.State, e.Total)
 }

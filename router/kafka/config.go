@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -128,7 +131,7 @@ func (c Config) Validate() error {
 		errs = append(errs, checkAddr(addr))
 	}
 	if _, ok := codecs[c.CompressionType]; !ok {
-		errs = append(errs, fmt.Errorf("compression.type: %q is not one of none, gzip, snappy, lz4, zstd", c.CompressionType))
+		errs = append(errs, fmt.Errorf("compression.type: %q is not one of %s", c.CompressionType, strings.Join(CompressionTypes, ", ")))
 	}
 	errs = append(errs, c.DeadLetters.validate(), c.Security.validate())
 	return errors.Join(errs...)
@@ -153,6 +156,9 @@ var codecs = map[string]sarama.CompressionCodec{
 	"lz4":    sarama.CompressionLZ4,
 	"zstd":   sarama.CompressionZSTD,
 }
+
+// CompressionTypes are the values of compression.type.
+var CompressionTypes = slices.SortedFunc(maps.Keys(codecs), func(a, b string) int { return cmp.Compare(codecs[a], codecs[b]) })
 
 // backoff is the pause before attempt n, counted from 1, is repeated: it doubles
 // from retry.backoff.ms to retry.backoff.max.ms, with a jitter of a fifth either

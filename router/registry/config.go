@@ -6,10 +6,8 @@ package registry
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -48,9 +46,6 @@ func (c *Config) Validate() error {
 		if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 			errs = append(errs, errors.New("schema.registry.url: it is no URL that begins with http:// or https://"))
 		}
-	}
-	if !slices.Contains(Strategies, c.Strategy) {
-		errs = append(errs, fmt.Errorf("subject.name.strategy: %q is none of %s", c.Strategy, strings.Join(Strategies, ", ")))
 	}
 	return errors.Join(errs...)
 }

@@ -90,7 +90,7 @@ func entry(help, line string) string {
 }
 
 var (
-	declared  = regexp.MustCompile(`(?m)^  (-\S+)`)
+	declared  = regexp.MustCompile(`(?m)^  (-[\w.-]+)`)
 	mentioned = regexp.MustCompile("`(-[a-z][a-z0-9.-]*)[^`]*`")
 )
 

@@ -124,13 +124,16 @@ func (o *Option) usage() (head, help string) {
 // head names the option, its value, and what holds when it is not given, unless that is nothing.
 func (o *Option) head(word string) string {
 	head := "  -" + o.name
+	if o.info && len(o.allowed) > 0 {
+		return head + "[=" + word + "]"
+	}
 	if word != "" {
 		head += " " + word
 	}
 	switch {
 	case o.required && o.def == "":
 		return head + " (required)"
-	case o.def == "", o.bool && o.def == "false", o.info && len(o.allowed) == 0:
+	case o.def == "", o.bool && o.def == "false", o.info:
 		return head
 	}
 	return head + " (default " + o.show(o.def) + ")"

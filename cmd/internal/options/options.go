@@ -84,7 +84,7 @@ func New(program Program) *Set {
 	}
 	g := s.Group("This program")
 	g.List(new([]string), configName, nil, "`file` of name=value lines; given several times, the later wins")
-	g.Info("help", "print the common options or all, and exit", s.help, "most", "all")
+	g.Info("help", "print the common options or all, and exit", s.help, "common", "all")
 	g.Info("version", "print the version and exit", func(context.Context, *InfoError) (string, error) {
 		return fmt.Sprintf("%s %s (%s)", program.Name, program.Version, runtime.Version()), nil
 	})
