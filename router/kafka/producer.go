@@ -45,9 +45,10 @@ type Producer struct {
 	mu            sync.Mutex // of shown
 	shown         Status     // as others know it
 	running       atomic.Bool
-	admitted      bool     // the cluster has let us in once: from then on, only records end a Run
-	cluster       string   // its id
-	who           identity // the latest; partitions may still have older ones
+	partitions    atomic.Int64 // of the topics that this Run knows
+	admitted      bool         // the cluster has let us in once: from then on, only records end a Run
+	cluster       string       // its id
+	who           identity     // the latest; partitions may still have older ones
 	deadLetterLog deadLetterLog
 	control       *control
 	nodes         []*node
@@ -62,6 +63,9 @@ func New(cfg Config, log zerolog.Logger, obs Observer) (*Producer, error) {
 	p.control = &control{cfg: &p.cfg}
 	return p, nil
 }
+
+// Partitions counts those of the topics that are in use. Any goroutine may call it.
+func (p *Producer) Partitions() int { return int(p.partitions.Load()) }
 
 // Run sends what src gives until src is closed and everything that it gave is
 // acknowledged; then it returns nil. It connects, and retries, for as long as

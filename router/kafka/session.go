@@ -50,6 +50,7 @@ func newSession(p *Producer, src Source) *session {
 	}
 	p.who = p.who.raised() // what the Run before left on its way must not land behind what this one sends
 	p.control.resume()
+	p.partitions.Store(0)
 	if d := &p.cfg.DeadLetters; d.enabled() {
 		t := s.topicOf(d.Topic)
 		t.eager = true

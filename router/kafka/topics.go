@@ -119,6 +119,7 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 	t.missing, t.create, t.eager = false, false, false
 	for id := len(t.partitions); id < len(m.Partitions); id++ {
 		t.partitions = append(t.partitions, &partition{topic: t, id: int32(id)})
+		s.partitions.Add(1)
 	}
 	for _, pm := range m.Partitions {
 		if pm.ID < 0 || int(pm.ID) >= len(t.partitions) {

@@ -30,6 +30,8 @@ type flow struct {
 	trace  *otlp.Tracer // nil for none
 	leads  func() bool  // whether records may be sent now; nil if always
 
+	partitions func() int // over how many the records are spread
+
 	ready   chan struct{} // for the producer: records are waiting, or closed
 	room    chan struct{} // for the reader: something was acknowledged
 	drained chan struct{} // for the reader: closed and everything acknowledged
@@ -53,7 +55,7 @@ var _ kafka.Source = (*flow)(nil)
 
 func newFlow(start uint64, limits Limits, delay prometheus.Observer) *flow {
 	f := &flow{
-		limits: limits, delay: delay, recent: new(recent), tracker: offsets.New(start),
+		limits: limits, delay: delay, recent: new(recent), tracker: offsets.New(start), partitions: func() int { return 1 },
 		ready: make(chan struct{}, 1), room: make(chan struct{}, 1), drained: make(chan struct{}, 1),
 	}
 	f.confirmed.Store(start)
@@ -158,14 +160,19 @@ func (f *flow) expose(b *block, seal bool) {
 	}
 }
 
-// gatherFor is how long late records wait for others at most.
-const gatherFor = 100 * time.Millisecond
+const (
+	// gatherFor is how long late records wait for others at most.
+	gatherFor = 100 * time.Millisecond
+	// Beyond these bytes for a request, and for each batch in it, gathering costs memory and gains no speed.
+	goodRequest, goodBatch = 256 << 10, 16 << 10
+)
 
-// announce tells the producer of new records in b. Those that are late anyway are gathered until they fill half of a
-// limit: a broker's work is by batch, not by record. The reader fills the other half while they are sent.
+// announce tells the producer of new records in b. Those that are late anyway are gathered until they make good
+// batches, because a broker's work is by batch, or fill half of a limit: the reader fills the other half while they are sent.
 func (f *flow) announce(b *block) {
+	enough := len(f.waiting)*cap(b.bytes) >= max(goodRequest, goodBatch*f.partitions())
 	switch {
-	case !b.late || 2*len(f.waiting)*b.cost() >= f.limits.Bytes || 2*f.records >= f.limits.Records:
+	case !b.late || enough || 2*len(f.waiting)*b.cost() >= f.limits.Bytes || 2*f.records >= f.limits.Records:
 		signal(f.ready)
 	case f.gathering == nil:
 		f.gathering = time.AfterFunc(gatherFor, func() { signal(f.ready) })

@@ -126,6 +126,25 @@ func TestLateEventsAreGathered(t *testing.T) {
 	}
 }
 
+func TestMoreIsGatheredForMorePartitions(t *testing.T) {
+	t.Parallel()
+	for partitions, want := range map[int]int{1: 4, 16: 4, 64: 16} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFlow(1, Limits{Records: 1 << 16, Bytes: 8 << 20}, prometheus.NewHistogram(prometheus.HistogramOpts{}))
+			f.partitions = func() int { return partitions }
+			for !readable(f.ready) {
+				b := f.acquire(blockBytes)
+				fill(b, 1, 1)
+				b.late = true
+				f.publish(nil, b, true)
+			}
+			if len(f.waiting) != want {
+				t.Errorf("%d blocks for %d partitions, want %d", len(f.waiting), partitions, want)
+			}
+		})
+	}
+}
+
 func TestFlowLimits(t *testing.T) {
 	t.Parallel()
 	f := newFlow(1, Limits{Records: blockRecords, Bytes: 2 * blockCost(blockBytes)}, prometheus.NewHistogram(prometheus.HistogramOpts{}))

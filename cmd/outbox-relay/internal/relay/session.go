@@ -89,7 +89,7 @@ func (r *Relay) registered(ctx context.Context, f *flow) (source kafka.Source, s
 // newFlow makes the flow of a session that begins at a position.
 func (r *Relay) newFlow(start uint64) *flow {
 	f := newFlow(start, r.cfg.Limits, r.cfg.Metrics.delays)
-	f.recent, f.trace = &r.recent, r.cfg.Tracer
+	f.recent, f.trace, f.partitions = &r.recent, r.cfg.Tracer, r.cfg.Producer.Partitions
 	return f
 }
 
