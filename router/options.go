@@ -192,7 +192,7 @@ func (o *Options) checkConverters() error {
 		option("header.converter", o.HeaderConverter.Validate()))
 }
 
-// Choices are the values that each enumeration can have, by its option; the default is the first.
+// Choices are the values that each enumeration can have, by its option.
 var Choices = map[string][]string{
 	"table.field.additional.missing":          {"error", "ignore"},
 	"table.op.invalid.behavior":               {"warn", "error", "fatal"},

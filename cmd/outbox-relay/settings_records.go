@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -264,7 +265,7 @@ func (s *settings) registry(log zerolog.Logger, requests *prometheus.CounterVec)
 	return registry.New(configs[0], configs[1], log, func(result string) { requests.WithLabelValues(result).Inc() })
 }
 
-// choice declares an option whose values stand in the package that acts on them.
+// choice declares an option whose values stand in the package that acts on them. Its default is what dst holds, or else the first.
 func choice(g *options.Group, choices map[string][]string, dst *string, name, help string) {
-	g.String(dst, name, choices[name][0], help, options.OneOf(choices[name]...))
+	g.String(dst, name, cmp.Or(*dst, choices[name][0]), help, options.OneOf(choices[name]...))
 }

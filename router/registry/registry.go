@@ -115,7 +115,7 @@ func (r *Registry) find(q question, of *schema.Registered) *answer {
 	}
 	subject, err := q.side.subject(q.topic, of)
 	shared := question{side: q.side, subject: subject, text: q.text} // several topics may have one subject
-	if r.known[shared] == nil || err != nil {
+	if r.known[shared] == nil {
 		r.known[shared] = &answer{subject: subject, refused: err, known: err != nil} // such a refusal stands for ever
 	}
 	r.known[q] = r.known[shared]

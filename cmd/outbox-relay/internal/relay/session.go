@@ -56,8 +56,8 @@ func (r *Relay) relay(ctx context.Context, source Source, f *flow) error {
 	h.wait = func(room <-chan struct{}) error { return source.Wait(hard, room, h) }
 	h.stopping = func() bool { return ctx.Err() != nil }
 	h.moved = r.recovery(source.Position())
-	if _, polls := source.(*polling.Source); polls {
-		h.slot = ""
+	if _, streams := source.(*replication.Stream); streams { // for other rows, advice to move the slot would skip events
+		h.slot = r.cfg.Replication.Slot
 	}
 
 	err := source.Run(hard, ctx, h)
@@ -108,7 +108,7 @@ func (r *Relay) flowOf(source Source) *flow {
 func (r *Relay) newHandler(f *flow) *handler {
 	return &handler{
 		writer: writer{flow: f, received: &r.received, blocked: r.cfg.Metrics.blocked},
-		tables: tables{cfg: &r.cfg, slot: r.cfg.Replication.Slot, outboxes: r.outboxes, targets: make(map[*schema.Relation]*target)},
+		tables: tables{cfg: &r.cfg, outboxes: r.outboxes, targets: make(map[*schema.Relation]*target)},
 		cfg:    &r.cfg, skip: r.skip, crossing: r.crossing, log: r.log, seldom: r.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
 	}
 }

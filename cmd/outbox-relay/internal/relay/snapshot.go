@@ -73,7 +73,6 @@ func (r *Relay) snapshot(ctx context.Context, snap *start.Snapshot, p *reading) 
 func (r *Relay) newSnapshotHandler(f *flow, p *reading) *handler {
 	h := r.newHandler(f)
 	h.snapshot = p
-	h.slot = ""                                         // its rows are in no transaction of the slot: to advance that would skip other events
 	h.ask = func(*schema.Relation) error { return nil } // the snapshot has done it
 	return h
 }
