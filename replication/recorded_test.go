@@ -17,7 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 var update = flag.Bool("update", false, "record testdata/pgoutput-MAJOR.bin anew from the server under test")

@@ -37,7 +37,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ${{ env.OUTBOX_TEST_CACHE }}
-          key: servers-${{ matrix.postgresql }}-${{ hashFiles('test/**/pom.xml', 'test/pgserver/*.go') }}
+          key: servers-${{ matrix.postgresql }}-${{ hashFiles('test/**/pom.xml', 'test/harness/pgserver/*.go') }}
           restore-keys: servers-${{ matrix.postgresql }}-
       - run: bash .ci/run
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
-	"github.com/outbox-relay/outbox-relay/test/metricdoc"
+	"github.com/outbox-relay/outbox-relay/test/harness/metricdoc"
 )
 
 func TestMetricsDocument(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/examples/orders/billing"
 	"github.com/outbox-relay/outbox-relay/examples/orders/service"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 )
 
 func main() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // TestCheckRefuses what would lose events or break their order, and says what mends it.

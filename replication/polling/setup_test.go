@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/replication/polling"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // setUp runs the set-up as an administrator would, each statement by itself.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 )
 
 // deadline bounds every wait of a test; nothing comes near it when it passes.

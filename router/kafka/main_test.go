@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(kafkatest.WithShared(m)) }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 // The tests of this file run against a real Apache Kafka: what it does differently

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/certs"
+	"github.com/outbox-relay/outbox-relay/test/harness/certs"
 )
 
 // authority signs certificates for tests.

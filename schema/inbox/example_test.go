@@ -8,7 +8,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/inbox"
-	"github.com/outbox-relay/outbox-relay/test/dbtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // The same event comes twice, as it may after a crash; the account is charged once.
@@ -70,5 +70,5 @@ func ExampleAdvance() {
 
 // bank starts a server with the inbox and an account, for the examples.
 func bank(ctx context.Context) (conn *pgx.Conn, stop func()) {
-	return dbtest.Server(ctx, schema.DDLInbox+`CREATE TABLE accounts (id text PRIMARY KEY, balance bigint); INSERT INTO accounts VALUES ('ann', 10000)`)
+	return pgtest.Server(ctx, schema.DDLInbox+`CREATE TABLE accounts (id text PRIMARY KEY, balance bigint); INSERT INTO accounts VALUES ('ann', 10000)`)
 }

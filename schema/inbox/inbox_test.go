@@ -15,8 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/inbox"
-	"github.com/outbox-relay/outbox-relay/test/dbtest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
@@ -35,7 +34,7 @@ func newDB(t *testing.T) *pgtest.DB {
 
 func begin(t *testing.T, db *pgtest.DB) pgx.Tx {
 	t.Helper()
-	tx, err := db.Connect(t).Begin(dbtest.Bounded(t))
+	tx, err := db.Connect(t).Begin(pgtest.Bounded(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +85,7 @@ func TestEachEventHasItsEffectOnce(t *testing.T) {
 	} {
 		tx := begin(t, db)
 		for _, want := range []bool{s.want, false} { // the second time it is a repeat
-			if did, err := s.step(dbtest.Bounded(t), tx); did != want || err != nil {
+			if did, err := s.step(pgtest.Bounded(t), tx); did != want || err != nil {
 				t.Fatalf("step %d: got %v and %v, want %v", i, did, err, want)
 			}
 		}
@@ -94,11 +93,11 @@ func TestEachEventHasItsEffectOnce(t *testing.T) {
 		if s.commit {
 			end = tx.Commit
 		}
-		if err := end(dbtest.Bounded(t)); err != nil {
+		if err := end(pgtest.Bounded(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff([]string{"billing 1", "billing 2", "mail 1"}, dbtest.Lines(t, db, `SELECT event FROM effects ORDER BY 1`)); diff != "" {
+	if diff := cmp.Diff([]string{"billing 1", "billing 2", "mail 1"}, pgtest.Lines(t, db, `SELECT event FROM effects ORDER BY 1`)); diff != "" {
 		t.Errorf("effects: %s", diff)
 	}
 }
@@ -116,12 +115,12 @@ func TestTwoConsumersAtOnce(t *testing.T) {
 				t.Parallel()
 				db := newDB(t)
 				first, second := begin(t, db), begin(t, db)
-				if did, err := steps[0](dbtest.Bounded(t), first); !did || err != nil {
+				if did, err := steps[0](pgtest.Bounded(t), first); !did || err != nil {
 					t.Fatalf("first: %v, %v", did, err)
 				}
 				answer := make(chan bool, 1)
 				go func() {
-					did, err := steps[1](dbtest.Bounded(t), second)
+					did, err := steps[1](pgtest.Bounded(t), second)
 					if err != nil {
 						t.Error(err)
 					}
@@ -132,13 +131,13 @@ func TestTwoConsumersAtOnce(t *testing.T) {
 				if commits {
 					end = first.Commit
 				}
-				if err := end(dbtest.Bounded(t)); err != nil {
+				if err := end(pgtest.Bounded(t)); err != nil {
 					t.Fatal(err)
 				}
 				if did := <-answer; did == commits {
 					t.Errorf("second: got %v", did)
 				}
-				if err := second.Commit(dbtest.Bounded(t)); err != nil {
+				if err := second.Commit(pgtest.Bounded(t)); err != nil {
 					t.Fatal(err)
 				}
 			})
@@ -150,7 +149,7 @@ func TestTwoConsumersAtOnce(t *testing.T) {
 func awaitLock(t *testing.T, db *pgtest.DB) {
 	t.Helper()
 	const query = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-	conn, ctx := db.Connect(t), dbtest.Bounded(t)
+	conn, ctx := db.Connect(t), pgtest.Bounded(t)
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
 	for waiting := 0; waiting == 0; {
@@ -170,16 +169,16 @@ func TestAboveReadCommitted(t *testing.T) {
 	t.Parallel()
 	db := newDB(t)
 	first, second := begin(t, db), begin(t, db)
-	if _, err := second.Exec(dbtest.Bounded(t), "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT FROM inbox"); err != nil {
+	if _, err := second.Exec(pgtest.Bounded(t), "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT FROM inbox"); err != nil {
 		t.Fatal(err)
 	}
-	if did, err := handles("billing", event1)(dbtest.Bounded(t), first); !did || err != nil {
+	if did, err := handles("billing", event1)(pgtest.Bounded(t), first); !did || err != nil {
 		t.Fatalf("first: %v, %v", did, err)
 	}
-	if err := first.Commit(dbtest.Bounded(t)); err != nil {
+	if err := first.Commit(pgtest.Bounded(t)); err != nil {
 		t.Fatal(err)
 	}
-	did, err := handles("billing", event1)(dbtest.Bounded(t), second)
+	did, err := handles("billing", event1)(pgtest.Bounded(t), second)
 	var failure *pgconn.PgError
 	if did || !errors.As(err, &failure) || failure.Code != "40001" {
 		t.Errorf("second: got %v and %v, want a serialization failure", did, err)
@@ -206,7 +205,7 @@ func TestMistakes(t *testing.T) {
 		{moves("billing", "", "a", 1), "is empty"},
 		{moves("billing", "Order", "\x00", 1), `note that consumer "billing" has applied event 1 of Order "\x00": `},
 	} {
-		if did, err := test.step(dbtest.Bounded(t), begin(t, db)); did || err == nil || !strings.Contains(err.Error(), test.want) {
+		if did, err := test.step(pgtest.Bounded(t), begin(t, db)); did || err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v and %v, want %q", did, err, test.want)
 		}
 	}
@@ -214,17 +213,17 @@ func TestMistakes(t *testing.T) {
 
 func TestDatabaseSQL(t *testing.T) {
 	t.Parallel()
-	for _, driver := range dbtest.Drivers {
+	for _, driver := range pgtest.Drivers {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			tx, err := dbtest.Open(t, driver, newDB(t)).BeginTx(dbtest.Bounded(t), nil)
+			tx, err := pgtest.Open(t, driver, newDB(t)).BeginTx(pgtest.Bounded(t), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer tx.Rollback() //nolint:errcheck // nothing is to stay
 			for _, want := range []bool{true, false} {
-				did, err := inbox.OnceSQL(dbtest.Bounded(t), tx, "billing", event1, func() error { return nil })
-				newer, errNewer := inbox.AdvanceSQL(dbtest.Bounded(t), tx, "billing", inbox.Aggregate{Type: "Order", ID: "a"}, 1)
+				did, err := inbox.OnceSQL(pgtest.Bounded(t), tx, "billing", event1, func() error { return nil })
+				newer, errNewer := inbox.AdvanceSQL(pgtest.Bounded(t), tx, "billing", inbox.Aggregate{Type: "Order", ID: "a"}, 1)
 				if did != want || newer != want || err != nil || errNewer != nil {
 					t.Errorf("got %v and %v, want %v: %v, %v", did, newer, want, err, errNewer)
 				}

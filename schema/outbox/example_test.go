@@ -10,7 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/dbtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 type orderPaid struct {
@@ -21,7 +21,7 @@ type orderPaid struct {
 // is committed.
 func ExampleWrite() {
 	ctx := context.Background()
-	conn, stop := dbtest.Server(ctx, schema.DDL+`CREATE TABLE orders (id text PRIMARY KEY, state text)`)
+	conn, stop := pgtest.Server(ctx, schema.DDL+`CREATE TABLE orders (id text PRIMARY KEY, state text)`)
 	defer stop()
 
 	pay := func(order string, cents int) error {

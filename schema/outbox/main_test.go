@@ -8,8 +8,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/dbtest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
@@ -22,7 +21,7 @@ func commit() error { return nil }
 // openPgx connects with more parameters in the connection string.
 func openPgx(t testing.TB, db *pgtest.DB, parameters string) writeFunc {
 	t.Helper()
-	conn, err := pgx.Connect(dbtest.Bounded(t), db.DSN+parameters)
+	conn, err := pgx.Connect(pgtest.Bounded(t), db.DSN+parameters)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +38,7 @@ func openPgx(t testing.TB, db *pgtest.DB, parameters string) writeFunc {
 
 func openSQL(t testing.TB, db *pgtest.DB, driver string) writeFunc {
 	t.Helper()
-	pool := dbtest.Open(t, driver, db)
+	pool := pgtest.Open(t, driver, db)
 	return func(ctx context.Context, table outbox.Table, then func() error, events ...outbox.Event) error {
 		tx, err := pool.BeginTx(ctx, nil)
 		if err != nil {
@@ -66,7 +65,7 @@ func forEachWriter(t *testing.T, ddl string, test func(t *testing.T, db *pgtest.
 	}
 	// Poolers that do not keep prepared statements ask for the simple protocol.
 	writers := []writer{{"pgx", openPgx, ""}, {"simple protocol", openPgx, "&default_query_exec_mode=simple_protocol"}}
-	for _, driver := range dbtest.Drivers {
+	for _, driver := range pgtest.Drivers {
 		writers = append(writers, writer{"database/sql with " + driver, openSQL, driver})
 	}
 	for _, w := range writers {

@@ -14,14 +14,13 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/dbtest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 func TestWriteToTheReferenceTable(t *testing.T) {
 	t.Parallel()
 	forEachWriter(t, schema.DDL, func(t *testing.T, db *pgtest.DB, write writeFunc) {
-		err := write(dbtest.Bounded(t), outbox.Table{}, commit,
+		err := write(pgtest.Bounded(t), outbox.Table{}, commit,
 			outbox.Event{ID: "59a42efd-b015-44a9-9dde-cb36d9002425", AggregateType: "Order", AggregateID: "1", Type: "a", Payload: []byte(`{"n":1.50}`)},
 			outbox.Event{ID: "59a42efd-b015-44a9-9dde-cb36d9002426", AggregateType: "Order", AggregateID: "'ü'", Payload: struct{ N int }{2}},
 			outbox.Event{ID: "59a42efd-b015-44a9-9dde-cb36d9002427", AggregateType: "Order.v2", AggregateID: "3", Payload: nil},
@@ -31,7 +30,7 @@ func TestWriteToTheReferenceTable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := dbtest.Lines(t, db, `SELECT concat_ws('|', right(id::text, 1), aggregatetype, aggregateid, type, coalesce(payload::text, 'NULL')) FROM outbox ORDER BY id`)
+		got := pgtest.Lines(t, db, `SELECT concat_ws('|', right(id::text, 1), aggregatetype, aggregateid, type, coalesce(payload::text, 'NULL')) FROM outbox ORDER BY id`)
 		want := []string{`5|Order|1|a|{"n": 1.50}`, `6|Order|'ü'||{"N": 2}`, `7|Order.v2|3||NULL`, `8|Order|4||"text"`, `9|Order|5||null`}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
@@ -53,10 +52,10 @@ func TestWriteMany(t *testing.T) {
 		other := of("0")
 		other.AggregateType = "Customer"
 		events, want = append(events, other), append(want, "0 1")
-		if err := write(dbtest.Bounded(t), table, commit, events...); err != nil {
+		if err := write(pgtest.Bounded(t), table, commit, events...); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, dbtest.Lines(t, db, `SELECT concat_ws(' ', aggregateid, sequence) FROM outbox ORDER BY ctid`)); diff != "" {
+		if diff := cmp.Diff(want, pgtest.Lines(t, db, `SELECT concat_ws(' ', aggregateid, sequence) FROM outbox ORDER BY ctid`)); diff != "" {
 			t.Error(diff)
 		}
 	})
@@ -76,17 +75,17 @@ func TestOtherTables(t *testing.T) {
 	forEachWriter(t, ddl, func(t *testing.T, db *pgtest.DB, write writeFunc) {
 		one := outbox.Event{ID: "1", AggregateType: "Order", AggregateID: "a", Type: "has no column", Payload: []byte{0, 0xff}, Sequence: 7, Extra: []any{5, "00-1"}}
 		two := outbox.Event{ID: "2", AggregateType: "Order", AggregateID: "a", Payload: json.RawMessage(nil), Sequence: 9, Extra: []any{nil, nil}}
-		if err := write(dbtest.Bounded(t), shop, commit, one, two); err != nil {
+		if err := write(pgtest.Bounded(t), shop, commit, one, two); err != nil {
 			t.Fatal(err)
 		}
-		got := dbtest.Lines(t, db, `SELECT concat_ws('|', event, kind, "Key", body, v, tenant, "trace parent") FROM "my shop"."Out ""box""" ORDER BY event`)
+		got := pgtest.Lines(t, db, `SELECT concat_ws('|', event, kind, "Key", body, v, tenant, "trace parent") FROM "my shop"."Out ""box""" ORDER BY event`)
 		if diff := cmp.Diff([]string{`1|Order|a|\x00ff|7|5|00-1`, `2|Order|a|9`}, got); diff != "" {
 			t.Error(diff)
 		}
-		if err := write(dbtest.Bounded(t), letters, commit, outbox.Event{AggregateType: "Letter", AggregateID: "b", Payload: []byte(`{ "kept" : 1 }`)}); err != nil {
+		if err := write(pgtest.Bounded(t), letters, commit, outbox.Event{AggregateType: "Letter", AggregateID: "b", Payload: []byte(`{ "kept" : 1 }`)}); err != nil {
 			t.Fatal(err)
 		}
-		if got := dbtest.Lines(t, db, `SELECT payload FROM letters`); !cmp.Equal(got, []string{`{ "kept" : 1 }`}) {
+		if got := pgtest.Lines(t, db, `SELECT payload FROM letters`); !cmp.Equal(got, []string{`{ "kept" : 1 }`}) {
 			t.Errorf("letters: %q", got)
 		}
 	})
@@ -99,13 +98,13 @@ func TestDeleteAtOnce(t *testing.T) {
 		for i := range events {
 			events[i] = good()
 		}
-		if err := write(dbtest.Bounded(t), outbox.Table{}, commit, good()); err != nil {
+		if err := write(pgtest.Bounded(t), outbox.Table{}, commit, good()); err != nil {
 			t.Fatal(err)
 		}
-		if err := write(dbtest.Bounded(t), outbox.Table{DeleteAtOnce: true}, commit, events...); err != nil {
+		if err := write(pgtest.Bounded(t), outbox.Table{DeleteAtOnce: true}, commit, events...); err != nil {
 			t.Fatal(err)
 		}
-		if got := dbtest.Lines(t, db, `SELECT count(*)::text FROM outbox`); got[0] != "1" {
+		if got := pgtest.Lines(t, db, `SELECT count(*)::text FROM outbox`); got[0] != "1" {
 			t.Errorf("rows left: %s, want the one that was not to be deleted", got)
 		}
 	})
@@ -122,15 +121,15 @@ func TestDatabaseErrors(t *testing.T) {
 		noID := bad(func(e *outbox.Event) { e.ID = "seventeen" })
 		against := bad(func(e *outbox.Event) { e.Payload = []byte(`{"secret": 1}`) })
 		for _, events := range [][]outbox.Event{{twice, twice}, {long}, {good(), long, good()}, {noID}, {against}} {
-			err := write(dbtest.Bounded(t), outbox.Table{Name: "outbox"}, commit, events...)
+			err := write(pgtest.Bounded(t), outbox.Table{Name: "outbox"}, commit, events...)
 			if err == nil || errors.Is(err, outbox.ErrInvalid) || strings.Contains(err.Error(), "secret") {
 				t.Errorf("%d events: %v", len(events), err)
 			}
 		}
-		if got := dbtest.Lines(t, db, `SELECT id::text FROM outbox`); len(got) > 0 {
+		if got := pgtest.Lines(t, db, `SELECT id::text FROM outbox`); len(got) > 0 {
 			t.Errorf("rows: %v", got)
 		}
-		err := write(dbtest.Bounded(t), outbox.Table{Name: "nowhere"}, commit, good())
+		err := write(pgtest.Bounded(t), outbox.Table{Name: "nowhere"}, commit, good())
 		if err == nil || !strings.Contains(err.Error(), `write 1 events to table nowhere: `) {
 			t.Errorf("no table: %v", err)
 		}
@@ -166,7 +165,7 @@ func TestSequenceRisesInCommitOrder(t *testing.T) {
 				if n%5 == 0 {
 					then = func() error { return context.Canceled }
 				}
-				if err := write(dbtest.Bounded(t), table, then, events...); err != nil && err != context.Canceled {
+				if err := write(pgtest.Bounded(t), table, then, events...); err != nil && err != context.Canceled {
 					return err
 				}
 			}
@@ -179,7 +178,7 @@ func TestSequenceRisesInCommitOrder(t *testing.T) {
 	const changes = `SELECT concat_ws(' ', substring(data FROM 'aggregateid\[[^]]*\]:''(\w)'''), substring(data FROM 'sequence\[bigint\]:(\d+)'))
 		FROM pg_logical_slot_get_changes('slot_' || current_database(), NULL, NULL) WHERE data LIKE 'table public.outbox: INSERT%'`
 	last := map[string]int{}
-	for _, line := range dbtest.Lines(t, db, changes) {
+	for _, line := range pgtest.Lines(t, db, changes) {
 		var id string
 		var n int
 		if _, err := fmt.Sscan(line, &id, &n); err != nil {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
-	"github.com/outbox-relay/outbox-relay/test/debezium"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // The contenders' names in tables.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // runTimeout is for one run of one contender; the slowest drains take half a minute.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/debezium"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 )
 
 // facts are what a reader must know of machine and programs.

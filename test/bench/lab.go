@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"github.com/outbox-relay/outbox-relay/test/certs"
-	"github.com/outbox-relay/outbox-relay/test/debezium"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/certs"
+	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // lab is the servers and programs around the contenders. One goroutine owns it.

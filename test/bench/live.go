@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // flow measures relays while rows are written at a rate per second: their start, their delay, and how soon they are

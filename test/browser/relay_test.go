@@ -9,12 +9,12 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/test/browser"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(m)) }
@@ -28,7 +28,7 @@ func TestWatchingARelay(t *testing.T) {
 	server := pgtest.New(t, pgserver.Config{Settings: map[string]string{"max_slot_wal_keep_size": "1MB"}})
 	db := pgtest.CreateDB(t, server)
 	db.Exec(t, outbox)
-	bootstrap, cluster := kfaketest.New(t, 1, []string{"outbox.event.Order"})
+	bootstrap, cluster := kafkatest.NewFake(t, 1, []string{"outbox.event.Order"})
 	p := proctest.Launch(t, procs.Config{Args: []string{"-database.url", db.DSN, "-slot.name", "watched", "-bootstrap.servers", bootstrap}}).Listening(t)
 
 	tab.Set(t, browser.Light)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/test/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
 )
 
 // configuration is one connector, as a user would configure Debezium, with its tables.

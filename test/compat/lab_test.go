@@ -13,16 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
-	"github.com/outbox-relay/outbox-relay/test/debezium"
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // lab is the servers around the comparison. Each side has a Kafka cluster, so that both can be given the same
@@ -35,7 +34,7 @@ type lab struct {
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	ours, _ := kfaketest.New(t, partitions, nil)
+	ours, _ := kafkatest.NewFake(t, partitions, nil)
 	return &lab{
 		postgres: pgtest.New(t, pgserver.Config{Settings: map[string]string{
 			"max_wal_senders": "200", "max_replication_slots": "200", "max_connections": "600",
@@ -180,7 +179,7 @@ func (l *lab) watchMarkers(t *testing.T) *markers {
 // the stop of the worker waits for them.
 func (l *lab) awaitDebezium(ctx context.Context, t *testing.T, worker *debezium.Worker, tr *trial, seen *markers) {
 	t.Helper()
-	err := poll.Until(ctx, 100*time.Millisecond, func(ctx context.Context) error {
+	err := wait.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) error {
 		if seen.has(tr.name) {
 			return nil
 		}

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // historyMessage is what the relay logs when it meets another history than it has read.

@@ -3,8 +3,8 @@ package database_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/pooler"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
 )
 
 // TestPoolerInTheWay connects the relay through a PgBouncer.

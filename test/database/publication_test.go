@@ -3,7 +3,7 @@ package database_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 const partitionedTable = `CREATE TABLE outbox (id text, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text, payload text) PARTITION BY LIST (aggregatetype)`

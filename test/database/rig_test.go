@@ -10,11 +10,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // topic gets every event. It has one partition, so that the order of records is the order of commits.
@@ -41,7 +40,7 @@ func newRigOn(t testing.TB, server *pgserver.Server, ddl ...string) *rig {
 	for _, sql := range ddl {
 		r.db.Exec(t, sql)
 	}
-	r.bootstrap, _ = kfaketest.New(t, 1, []string{topic})
+	r.bootstrap, _ = kafkatest.NewFake(t, 1, []string{topic})
 	return r
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 // row is the INSERT of a row of the reference columns with a JSON payload whose blanks and order tell its type.

@@ -5,8 +5,8 @@ import (
 	"os/user"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // TestUnixSocket lets a relay in beside its database without a password, by its account on the machine.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // TestDatabaseEncoding relays from databases that are not in UTF-8. SQL_ASCII holds bytes of no encoding; such a row can

@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // nowhere is an address at which no broker answers.

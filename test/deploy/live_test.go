@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/internal/freeport"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // prunerPackage is the other program.
@@ -53,7 +53,7 @@ func startRelay(t testing.TB, slot string, env ...string) *relay {
 	t.Helper()
 	r := &relay{db: pgtest.NewDB(t), addr: freeAddress(t), slot: slot}
 	r.db.Exec(t, schema.DDL)
-	r.bootstrap, _ = kfaketest.New(t, 1, nil)
+	r.bootstrap, _ = kafkatest.NewFake(t, 1, nil)
 	r.Proc = proctest.Start(t, relayOptions(r.db, r.bootstrap, slot, r.addr), env)
 	r.await(t, "/readyz")
 	return r

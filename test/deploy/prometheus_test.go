@@ -15,9 +15,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // prometheus is a real one that scrapes a relay.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // units returns the paths of copies of the unit files whose programs exist.
@@ -136,7 +136,7 @@ func TestNotify(t *testing.T) {
 	}
 	stop(t, p)
 
-	bootstrap, _ := kfaketest.New(t, 1, nil)
+	bootstrap, _ := kafkatest.NewFake(t, 1, nil)
 	p = proctest.Start(t, relayOptions(db, bootstrap, "deploy_notify", "127.0.0.1:0"), env)
 	n.must(t, "READY=1")
 	if err := p.Signal(syscall.SIGSTOP); err != nil {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/cachedir"
+	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // prometheusTool returns the path of promtool or prometheus: that of the machine, or else the one in Debian's package, which

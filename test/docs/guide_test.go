@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/freeport"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const stepTime = 2 * time.Minute // for one command, on a busy machine
@@ -49,7 +49,7 @@ func follow(t *testing.T, path, topic string, there ...string) *guide {
 			g.blocks = append(g.blocks, b)
 		}
 	}
-	g.brokers, _ = kfaketest.New(t, 3, there)
+	g.brokers, _ = kafkatest.NewFake(t, 3, there)
 	consumer, err := judge.NewConsumer(judge.ConsumerConfig{Brokers: []string{g.brokers}, Topics: []string{topic}})
 	if err != nil {
 		t.Fatal(err)

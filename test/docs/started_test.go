@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 )
 
 // row finds what the guide says of the record.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // laxTable takes rows that can never be events.

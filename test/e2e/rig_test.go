@@ -12,16 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/internal/freeport"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/load"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const patience = proctest.Patience
@@ -69,7 +68,7 @@ func newRig(t testing.TB, s setup) *rig {
 	case s.dead:
 		r.bootstrap = nobody(t)
 	case s.fake != nil:
-		r.bootstrap, r.brokers = kfaketest.New(t, partitions, r.topics(), s.fake...)
+		r.bootstrap, r.brokers = kafkatest.NewFake(t, partitions, r.topics(), s.fake...)
 	default:
 		r.bootstrap = kafkatest.Shared(t).Bootstrap()
 		for _, topic := range r.topics() {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 const waitingMessage = "waiting for the replication slot"

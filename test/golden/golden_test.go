@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 const (
@@ -69,7 +69,7 @@ func newPlay(t *testing.T, c *golden) *play {
 	t.Cleanup(cancel)
 	p := &play{golden: c, ctx: ctx, db: pgtest.NewDB(t), window: records.Window{From: time.Now()}}
 	p.slot = "golden_" + strings.ReplaceAll(c.name, "-", "_")
-	p.bootstrap, p.cluster = kfaketest.New(t, 1, nil, p.seeds()...)
+	p.bootstrap, p.cluster = kafkatest.NewFake(t, 1, nil, p.seeds()...)
 	p.registry = newSchemaRegistry(t, c.Registry)
 	return p
 }

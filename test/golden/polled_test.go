@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // onlyInTheWAL are the cases of which a SELECT shows something else than the WAL, and what that is.
@@ -66,7 +66,7 @@ func (p *play) setUp(t *testing.T) {
 func (p *play) awaitNoted(t *testing.T) {
 	t.Helper()
 	conn := p.db.Connect(t)
-	err := poll.Until(p.ctx, 20*time.Millisecond, func(ctx context.Context) error {
+	err := wait.Poll(p.ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		if !p.relay.Running() {
 			return nil
 		}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 // readme is a chapter of the README that shows how to write an event and how to start the relay.
@@ -53,7 +53,7 @@ func (r readme) try(t *testing.T) {
 	defer cancel()
 	p := &play{golden: &golden{name: "readme"}, ctx: ctx, db: pgtest.NewDB(t), window: records.Window{From: time.Now()}}
 	p.slot = p.db.Name
-	p.bootstrap, p.cluster = kfaketest.New(t, 1, nil)
+	p.bootstrap, p.cluster = kafkatest.NewFake(t, 1, nil)
 	write := block(t, chapter, "sql")
 	if r.write != "" {
 		p.db.Exec(t, write)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // documented finds the SQL of docs/pattern.md that has a name.

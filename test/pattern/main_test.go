@@ -17,11 +17,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
-	"github.com/outbox-relay/outbox-relay/test/internal/shared"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/shared"
 )
 
 func TestMain(m *testing.M) {

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/examples/orders/service"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const ordersPackage = "github.com/outbox-relay/outbox-relay/examples/orders"
@@ -18,7 +18,7 @@ const ordersPackage = "github.com/outbox-relay/outbox-relay/examples/orders"
 func TestExampleProgram(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewDB(t)
-	brokers, _ := kfaketest.New(t, partitions, []string{service.Topic})
+	brokers, _ := kafkatest.NewFake(t, partitions, []string{service.Topic})
 	path := proctest.Build(t, ordersPackage)
 	end(t, proctest.StartProgram(t, procs.Config{Path: path, Args: []string{"-database.url", db.DSN, "-create"}}))
 

@@ -12,14 +12,14 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/examples/orders/billing"
 	"github.com/outbox-relay/outbox-relay/examples/orders/service"
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/pooler"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	"github.com/outbox-relay/outbox-relay/examples/orders/service"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // table is an outbox table of some shape, with the relay behind it and a broker inside the test.
@@ -29,7 +29,7 @@ func newTable(t *testing.T, ddl string) *table {
 	tb := &table{db: pgtest.NewDB(t)}
 	tb.conn = tb.db.Connect(t)
 	tb.db.Exec(t, ddl)
-	tb.brokers, _ = kfaketest.New(t, partitions, []string{service.Topic})
+	tb.brokers, _ = kafkatest.NewFake(t, partitions, []string{service.Topic})
 	tb.seen = newJudge(t, tb.brokers, service.Topic)
 	return tb
 }

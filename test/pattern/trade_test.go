@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/outbox-relay/outbox-relay/examples/orders/service"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // errRollback ends a transaction that must leave nothing behind.

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(m)) }

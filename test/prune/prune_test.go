@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 const insert = `INSERT INTO outbox (aggregateid) SELECT i::text FROM generate_series(1, 500) i`

@@ -10,11 +10,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 const (
@@ -35,7 +35,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Helper()
 	r := &rig{t: t, db: pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{}))}
-	r.bootstrap, r.cluster = kfaketest.New(t, 1, []string{"outbox.event.order"})
+	r.bootstrap, r.cluster = kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	r.conn = r.db.Connect(t)
 	r.exec(`CREATE TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregatetype varchar(255) NOT NULL DEFAULT 'order', aggregateid varchar(255) NOT NULL DEFAULT '1',
 		type varchar(255) NOT NULL DEFAULT 'Changed', payload jsonb DEFAULT '{}', created_at timestamptz NOT NULL DEFAULT clock_timestamp())`)

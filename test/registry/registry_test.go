@@ -16,12 +16,12 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(pgtest.WithShared(m))) }
@@ -41,7 +41,7 @@ func newStand(t *testing.T) *stand {
 	t.Helper()
 	registry := startRegistry(t)
 	link := faultproxy.New(t, registry)
-	bootstrap, cluster := kfaketest.New(t, 1, nil)
+	bootstrap, cluster := kafkatest.NewFake(t, 1, nil)
 	s := &stand{db: pgtest.NewDB(t), brokers: cluster.ListenAddrs(), schemas: registryClient(t, registry), link: link}
 	s.db.Exec(t, `CREATE TABLE outbox (id serial PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, payload jsonb)`)
 	url := "http://" + link.Addr() + confluent

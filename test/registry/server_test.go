@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/cachedir"
-	"github.com/outbox-relay/outbox-relay/test/internal/freeport"
-	"github.com/outbox-relay/outbox-relay/test/internal/maven"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/procs"
-	"github.com/outbox-relay/outbox-relay/test/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/maven"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 //go:embed pom.xml

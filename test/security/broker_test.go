@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/certs"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/certs"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // cluster is a broker with a way in for each kind of proof, and ACLs.

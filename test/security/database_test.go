@@ -19,12 +19,12 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/certs"
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/certs"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // database is one that is ready for a relay, on a server that wants TLS from everybody but the tests themselves.
@@ -80,7 +80,7 @@ func newDatabase(t *testing.T, server *pgserver.Server, a authorities) *database
 	d := &database{DB: pgtest.CreateDB(t, server), authorities: a, scramRole: unique("relay_")}
 	d.Exec(t, fmt.Sprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD '%s' IN ROLE scram", d.scramRole, password))
 	d.Exec(t, schema.DDL+"; CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')")
-	d.bootstrap, d.cluster = kfaketest.New(t, 1, []string{topic})
+	d.bootstrap, d.cluster = kafkatest.NewFake(t, 1, []string{topic})
 	return d
 }
 

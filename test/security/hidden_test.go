@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/wait"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // hides demands that none of the secrets is in a text.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/load"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -42,7 +42,7 @@ func (r *round) finish(ctx context.Context) {
 func (r *round) committed(ctx context.Context) (rows []judge.Committed) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	err := poll.Until(ctx, 50*time.Millisecond, func(ctx context.Context) (err error) {
+	err := wait.Poll(ctx, 50*time.Millisecond, func(ctx context.Context) (err error) {
 		rows, err = load.ReadTable(ctx, r.stand.postgres.DSN(r.name))
 		return err
 	})
@@ -73,7 +73,7 @@ func (r *round) mustConfirm(ctx context.Context) {
 		if err := conn.QueryRow(ctx, `SELECT pg_current_wal_lsn()::text`).Scan(&end); err != nil {
 			return err
 		}
-		return poll.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
+		return wait.Poll(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 			var missing int64
 			err := conn.QueryRow(ctx, `SELECT pg_wal_lsn_diff($1::text::pg_lsn, confirmed_flush_lsn)::int8 FROM pg_replication_slots WHERE slot_name = $2`, end, r.name).Scan(&missing)
 			if err == nil && missing > 0 {

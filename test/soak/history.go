@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/load"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // historyKinds put another server's data behind the address that all know.
@@ -111,7 +111,7 @@ func follow(ctx context.Context, standby, s *pgserver.Server) error {
 	if err := query(ctx, s, &end, last); err != nil {
 		return err
 	}
-	err := poll.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
+	err := wait.Poll(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		var there bool
 		err := query(ctx, standby, &there, `SELECT pg_last_wal_replay_lsn() >= $1::text::pg_lsn`, end)
 		if err == nil && !there {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 )
 
 // brokerKinds are faults of one broker, drawn by lot.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
 )
 
 // plan is a round: everything that is drawn by lot. The same seed gives the same plan; how the processes interleave

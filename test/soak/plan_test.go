@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 )
 
 // TestPlans draws many rounds: each must be the same again, each fault must be able to happen, and all must happen.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 )
 
 // postgresKinds are the faults of the database server and of the process that serves the relay.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 const (

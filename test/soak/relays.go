@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // relayKinds are the faults of the relay's own process.

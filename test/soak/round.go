@@ -11,10 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
-	"github.com/outbox-relay/outbox-relay/test/judge"
-	"github.com/outbox-relay/outbox-relay/test/load"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // round is one run of a plan, with a database, a slot and topics of its own.
@@ -205,7 +205,7 @@ const connectTimeout = 30 * time.Second
 func (r *round) withConn(ctx context.Context, do func(*pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	return poll.Until(ctx, 50*time.Millisecond, func(ctx context.Context) error {
+	return wait.Poll(ctx, 50*time.Millisecond, func(ctx context.Context) error {
 		conn, err := pgx.Connect(ctx, r.stand.postgres.DSN(r.name))
 		if err != nil {
 			return err

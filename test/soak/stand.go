@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
-	"github.com/outbox-relay/outbox-relay/test/kafkaserver"
-	"github.com/outbox-relay/outbox-relay/test/load"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 const (

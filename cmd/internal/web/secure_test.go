@@ -18,7 +18,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
-	"github.com/outbox-relay/outbox-relay/test/certs"
+	"github.com/outbox-relay/outbox-relay/test/harness/certs"
 )
 
 // folder holds the files of one configuration.

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/outbox-relay/outbox-relay/test/internal/poll"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -43,7 +43,7 @@ func (p Program) open(ctx context.Context, dial pgconn.DialFunc) (s *stream, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
-	err = poll.Until(ctx, 5*time.Millisecond, func(ctx context.Context) error {
+	err = wait.Poll(ctx, 5*time.Millisecond, func(ctx context.Context) error {
 		conn, err := pgconn.ConnectConfig(ctx, config)
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -30,7 +30,7 @@ func produce(t *testing.T, cluster *kfake.Cluster, list ...*kgo.Record) {
 
 func TestRead(t *testing.T) {
 	t.Parallel()
-	_, cluster := kfaketest.New(t, 2, []string{"b", "a", "__other", "empty"})
+	_, cluster := kafkatest.NewFake(t, 2, []string{"b", "a", "__other", "empty"})
 	begin := time.Now()
 	produce(t, cluster,
 		&kgo.Record{Topic: "b", Key: []byte{}, Value: nil, Timestamp: time.UnixMilli(-1000)},

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // TestProvenInSQL compares what PostgreSQL makes of the condition with the plain meaning of the numbers, before and after

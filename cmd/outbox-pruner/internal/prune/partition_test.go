@@ -5,7 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // partitionedDDL has the partitions of ten days ago and of today, and the default one. Numbers say where a row goes.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // young keeps rows that are proven.

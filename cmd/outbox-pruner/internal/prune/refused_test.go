@@ -6,8 +6,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // TestRefused brings the pruner into states in which nothing is proven of new rows. It says why, and keeps even what was proven before.

@@ -19,8 +19,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // stateDDL is the part of the set-up that is not about the role.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 // orders is the topic that all of these tests send to.
@@ -41,7 +41,7 @@ func TestBrokenClusters(t *testing.T) {
 	for _, b := range brokenClusters {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
-			bootstrap, _ := kfaketest.New(t, 1, nil, kfake.NumBrokers(b.brokers))
+			bootstrap, _ := kafkatest.NewFake(t, 1, nil, kfake.NumBrokers(b.brokers))
 			admin := newAdmin(t, bootstrap)
 			if b.replicas > 0 {
 				makeTopic(t, admin, b.replicas, b.settings)
@@ -128,7 +128,7 @@ func TestRights(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			bootstrap, _ := kfaketest.New(t, 1, []string{orders}, kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "relay", "geheim", test.acls...))
+			bootstrap, _ := kafkatest.NewFake(t, 1, []string{orders}, kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "relay", "geheim", test.acls...))
 			r := newRig(t, nil)
 			r.router.RouteTopicReplacement = orders
 			r.config.Kafka.BootstrapServers = []string{bootstrap}

@@ -19,9 +19,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // rig is a database that is ready for a relay but for the slot, and a cluster with
@@ -49,7 +49,7 @@ func newRig(t *testing.T, server *pgserver.Server) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bootstrap, _ := kfaketest.New(t, 2, []string{"outbox.event.Order"}, kfake.NumBrokers(1))
+	bootstrap, _ := kafkatest.NewFake(t, 2, []string{"outbox.event.Order"}, kfake.NumBrokers(1))
 	r.config.Database = "test"
 	r.config.Replication = start.Config{CreateSlot: true, Config: replication.Config{Slot: "slot_" + unique, Publication: "outbox_relay", Tables: replication.Filter{IncludeTables: tables}, ApplicationName: "outbox-relay@test"}}
 	r.config.Kafka = kafka.Config{BootstrapServers: []string{bootstrap}, MaxRequestSize: 1 << 20}

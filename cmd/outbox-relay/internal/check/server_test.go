@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
-	"github.com/outbox-relay/outbox-relay/test/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 func (r *rig) restart(t *testing.T) {

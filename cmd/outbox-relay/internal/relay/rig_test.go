@@ -21,9 +21,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
-	"github.com/outbox-relay/outbox-relay/test/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // deadline bounds every wait of these tests.
@@ -52,7 +51,7 @@ func newRig(t *testing.T, ddl ...string) *rig {
 	for _, sql := range ddl {
 		r.db.Exec(t, sql)
 	}
-	bootstrap, cluster := kfaketest.New(t, 1, []string{r.topic})
+	bootstrap, cluster := kafkatest.NewFake(t, 1, []string{r.topic})
 	r.brokers, r.cluster = strings.Split(bootstrap, ","), cluster
 	r.router.RouteTopicReplacement, r.router.TopicPrefix = r.topic, "srv"
 	r.replication.Config = replication.Config{

@@ -11,9 +11,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
-	"github.com/outbox-relay/outbox-relay/test/faultproxy"
-	"github.com/outbox-relay/outbox-relay/test/kfaketest"
-	"github.com/outbox-relay/outbox-relay/test/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
 )
 
 // fill puts rows with the numbers from first to last into the outbox.
@@ -118,7 +118,7 @@ func (r *rig) later(t *testing.T) (start func()) {
 	door := faultproxy.New(t, "")
 	r.brokers = []string{door.Addr()}
 	return func() {
-		bootstrap, cluster := kfaketest.New(t, 1, []string{r.topic})
+		bootstrap, cluster := kafkatest.NewFake(t, 1, []string{r.topic})
 		door.Forward(strings.Split(bootstrap, ",")[0])
 		r.brokers, r.cluster = strings.Split(bootstrap, ","), cluster
 	}

@@ -1,0 +1,37 @@
+package debezium
+
+import (
+	"context"
+	"crypto/sha256"
+	_ "embed"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
+	"github.com/outbox-relay/outbox-relay/test/harness/maven"
+)
+
+//go:embed pom.xml
+var pom []byte
+
+// Version is that of Debezium.
+func Version() string {
+	_, rest, _ := strings.Cut(string(pom), "<debezium.version>")
+	version, _, _ := strings.Cut(rest, ".Final<")
+	return version
+}
+
+// Fetch returns the folder with the jars of Connect and Debezium. The first call on a machine downloads them (69 files,
+// 38 MB) from Maven Central into the cache of the test servers; programs that run at the same time wait for one
+// download.
+func Fetch(ctx context.Context) (string, error) {
+	sum := sha256.Sum256(pom) // a changed pom is another entry
+	dir, err := cachedir.Entry(ctx, "debezium-"+hex.EncodeToString(sum[:4]), func(ctx context.Context, dir string) error {
+		return maven.CopyDependencies(ctx, pom, dir)
+	})
+	if err != nil {
+		return "", fmt.Errorf("fetch Debezium: %w", err)
+	}
+	return dir, nil
+}

@@ -1,0 +1,70 @@
+// Package pooler puts a PgBouncer in transaction mode before a test's server.
+package pooler
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/child"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+const settings = `[databases]
+* = host=127.0.0.1 port=%d user=postgres
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %d
+unix_socket_dir =
+auth_type = any
+pool_mode = transaction
+default_pool_size = 20
+server_login_retry = 1
+log_connections = 0
+log_disconnections = 0
+`
+
+// Start starts a PgBouncer that ends with the test, and returns how to reach a database of the server through it.
+func Start(t testing.TB, server *pgserver.Server) (dsn func(database string) string) {
+	t.Helper()
+	ports, err := freeport.Pick(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "pgbouncer.ini")
+	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"-q", file}
+	if os.Geteuid() == 0 {
+		args = []string{"-q", "-u", "nobody", file} // it refuses root
+	}
+	process, err := child.Start("pgbouncer", exec.Command("pgbouncer", args...))
+	if err != nil {
+		t.Fatalf("%v (Debian: apt install pgbouncer)", err)
+	}
+	t.Cleanup(func() {
+		if err := process.Kill(); err != nil {
+			t.Errorf("end PgBouncer: %v", err)
+		}
+	})
+	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))
+	wait.Until(t, time.Minute, "PgBouncer listens", func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
+	return func(database string) string {
+		return "postgres://postgres@" + address + "/" + database + "?sslmode=disable"
+	}
+}
