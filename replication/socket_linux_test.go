@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // A socket that is silenced and read in turns gives all that was written, obeys its deadline, and ends with its peer.
@@ -68,6 +70,7 @@ func TestSocket(t *testing.T) {
 // gVisor, the kernel of Cloud Run and GKE Sandbox, has an epoll of its own.
 func TestRowsArriveUnderGVisor(t *testing.T) {
 	t.Parallel()
+	need.Tool(t, "runsc")
 	sandboxed := func(args ...string) ([]byte, error) {
 		flags := []string{"--rootless", "--network=none", "--root", t.TempDir(), "do"}
 		return exec.CommandContext(t.Context(), "runsc", append(flags, args...)...).CombinedOutput()

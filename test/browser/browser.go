@@ -18,6 +18,8 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // names are the programs that Chromium is installed as. Debian's package chromium-headless-shell is the smallest.
@@ -52,7 +54,7 @@ func Open(t *testing.T) *Tab {
 	t.Helper()
 	path, err := find()
 	if err != nil {
-		t.Skip(err)
+		need.Missing(t, "%v", err)
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.UserDataDir(filepath.Join(t.TempDir(), "profile")), chromedp.Flag("hide-scrollbars", true), chromedp.Flag("font-render-hinting", "none"))

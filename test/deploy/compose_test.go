@@ -13,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -147,7 +148,7 @@ func TestComposeCommands(t *testing.T) {
 	t.Parallel()
 	for _, tool := range []string{"psql", "java"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("%s is not installed (Debian: postgresql-client, default-jre-headless)", tool)
+			need.Missing(t, "%s is not installed (Debian: postgresql-client, default-jre-headless)", tool)
 		}
 	}
 	s := startStack(t)

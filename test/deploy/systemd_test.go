@@ -15,6 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
@@ -53,7 +54,7 @@ func TestUnits(t *testing.T) {
 	t.Parallel()
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
-		t.Skip("systemd-analyze is not installed (Debian: systemd)")
+		need.Missing(t, "systemd-analyze is not installed (Debian: systemd)")
 	}
 	files := units(t)
 	if out := succeed(t, analyze, append([]string{"verify", "--man=no"}, files...)...); out != "" {

@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // prometheusTool returns the path of promtool or prometheus: that of the machine, or else the one in Debian's package, which
-// is unpacked into the test cache without being installed, because installing starts a server. Without either the
-// test is skipped.
+// is unpacked into the test cache without being installed, because installing starts a server.
 func prometheusTool(t *testing.T, name string) string {
 	t.Helper()
+	need.FullSuite(t, name)
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
@@ -28,7 +29,7 @@ func prometheusTool(t *testing.T, name string) string {
 	defer cancel()
 	dir, err := cachedir.Entry(ctx, "debian-prometheus", unpackPrometheus)
 	if err != nil {
-		t.Skipf("%s is not installed (Debian: prometheus) and cannot be fetched: %v", name, err)
+		need.Missing(t, "%s is not installed (Debian: prometheus) and cannot be fetched: %v", name, err)
 	}
 	return filepath.Join(dir, "usr", "bin", name)
 }

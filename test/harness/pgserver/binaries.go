@@ -27,9 +27,11 @@ var ErrNotFound = errors.New("no PostgreSQL server found; install Debian's packa
 
 // Find looks for a server of version $OUTBOX_TEST_PG_VERSION, or any: the newest fitting one that is
 // installed, or the binaries published for embedded use, which are fetched into the cache (15 MB each).
-func Find(ctx context.Context) (Binaries, error) {
-	major := 0
-	if v := os.Getenv(EnvVersion); v != "" {
+func Find(ctx context.Context) (Binaries, error) { return FindMajor(ctx, 0) }
+
+// FindMajor is like Find, but a major version other than 0 overrides the environment.
+func FindMajor(ctx context.Context, major int) (Binaries, error) {
+	if v := os.Getenv(EnvVersion); v != "" && major == 0 {
 		n, err := strconv.Atoi(v)
 		if err != nil {
 			return Binaries{}, fmt.Errorf("%s=%s: not a number", EnvVersion, v)

@@ -10,6 +10,9 @@ import (
 
 // Config says which server to start. The zero value is a good one for tests.
 type Config struct {
+	// Major is the PostgreSQL version, 14 to 18. It defaults to the version that Find chooses.
+	Major int
+
 	// Password makes every connection authenticate by SCRAM as user postgres. Defaults to none: all are trusted.
 	Password string
 

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // M is what testing.M and goleak.TestingM have in common.
@@ -33,6 +35,7 @@ type Server[T io.Closer, C any] struct {
 // Get returns the server that all tests share; the first call starts it. If it does not start, every test that asks fails.
 func (s *Server[T, C]) Get(t testing.TB) T {
 	t.Helper()
+	need.FullSuite(t, "a "+s.Name)
 	s.once.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
 		defer cancel()
@@ -49,6 +52,7 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 // New starts a server for this test alone, which ends with it.
 func (s *Server[T, C]) New(t testing.TB, config C) T {
 	t.Helper()
+	need.FullSuite(t, "a "+s.Name)
 	ctx, cancel := context.WithTimeout(t.Context(), s.Timeout)
 	defer cancel()
 	server, err := s.Start(ctx, config)

@@ -1,0 +1,38 @@
+// Package need decides what happens to a test that needs more than Go.
+package need
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// FullSuite skips the test under -short, which must pass quickly with Go alone. dependency names the server or tool
+// that the test uses.
+func FullSuite(t testing.TB, dependency string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("skipped by -short: needs %s", dependency)
+	}
+}
+
+// Missing ends a test whose tool is unavailable. It skips the test on a developer's machine, and fails it when the
+// variable CI is set, because nobody would notice the skip there.
+func Missing(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("CI") != "" && !testing.Short() {
+		t.Fatalf(format, args...)
+	}
+	t.Skipf(format, args...)
+}
+
+// Tool returns the path of a program, or ends the test as FullSuite and Missing do.
+func Tool(t testing.TB, name string) string {
+	t.Helper()
+	FullSuite(t, name)
+	path, err := exec.LookPath(name)
+	if err != nil {
+		Missing(t, "%v; .ci/setup installs the tools that the tests need", err)
+	}
+	return path
+}
