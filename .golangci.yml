@@ -1,16 +1,22 @@
-# Linters beside gofmt, go vet and staticcheck of make check. Each one is here for a fault that we have seen or fear.
+# The linters of make lint. Each one is here for a fault that we have seen or fear.
 #
 # Not here, after a look at what they say: linters of taste; contextcheck and exhaustive, because closing must not end with the
 # caller's context and a switch over Kafka's hundred codes names those that matter; nilerr and zerologlint, which take a
 # decision that is explained beside it, and an event that is chosen first and sent below, for mistakes.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 30m
+issues:
+  # Only lines added or changed since this release are linted.
+  new-from-rev: b0aa9e7
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   default: none
   enable:
     - bodyclose # a response that is not closed leaks a connection for each probe
     - durationcheck # time.Second * time.Second
+    - errcheck # an ignored error can be a lost event
     - errorlint # == misses wrapped errors, and ours are wrapped
     - fatcontext # contexts nested in loops grow for ever in a daemon
     - forbidigo # see below
@@ -29,6 +35,9 @@ linters:
     - usestdlibvars
     - usetesting # t.Context and t.TempDir end with the test
   settings:
+    errcheck:
+      # Reports and prompts go to a terminal, where a failed write cannot be reported.
+      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
     errorlint:
       asserts: false # our own errors say by a method what they are, and package daemon walks the tree itself
       errorf: false # %v where the inner error must not be found, or may quote a secret

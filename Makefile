@@ -2,8 +2,7 @@
 
 GO ?= go
 
-# Version of staticcheck for machines that have none installed.
-STATICCHECK_VERSION := v0.8.2
+GOLANGCI_LINT_VERSION := v2.15.0
 
 VERSION  := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PROGRAMS := $(notdir $(wildcard cmd/outbox-*))
@@ -53,11 +52,14 @@ compat: tools ## Compare with the real Debezium only, byte for byte
 	$(GO) test -p 1 -timeout $(TEST_TIMEOUT) ./test/golden ./test/compat/...
 
 .PHONY: check
-check: ## Check formatting, go vet and staticcheck
+check: lint ## Lint, check formatting, and type-check all code with go vet
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { printf 'not formatted by gofmt:\n%s\n' "$$unformatted" >&2; exit 1; }
 	$(GO) vet ./...
-	@if command -v staticcheck >/dev/null; then echo staticcheck ./...; staticcheck ./...; \
-	else set -x; $(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...; fi
+
+.PHONY: lint
+lint: ## Run golangci-lint on the code added or changed since the commit named in .golangci.yml
+	$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION) run
+	cd test/deploy/lint && $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION) run
 
 .PHONY: quickstart
 quickstart: ## Show the relay at work on servers of its own; ARGS=-mode=polling without a slot
