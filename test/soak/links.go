@@ -125,7 +125,7 @@ func truncate(way faultproxy.Direction) func(context.Context, []*faultproxy.Prox
 			for _, p := range proxies {
 				happened = p.Truncate(way, random.Int64N(most), how)
 			}
-			wait(ctx, happened, time.Until(end))
+			holdFor(ctx, happened, time.Until(end))
 		}
 		return nil
 	}
@@ -136,7 +136,7 @@ func loseAnswers(ctx context.Context, proxies []*faultproxy.Proxy, f fault) erro
 	end := time.Now().Add(f.lasts)
 	for range 1 + f.lot%4 {
 		for _, p := range proxies {
-			wait(ctx, p.Truncate(faultproxy.ToClient, 0, faultproxy.RST), time.Until(end))
+			holdFor(ctx, p.Truncate(faultproxy.ToClient, 0, faultproxy.RST), time.Until(end))
 		}
 	}
 	return nil
@@ -160,10 +160,10 @@ func deadLink(ctx context.Context, proxies []*faultproxy.Proxy, f fault) error {
 func (f fault) random() *rand.Rand { return rand.New(rand.NewPCG(f.lot, 1)) }
 
 // pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) { wait(ctx, nil, d) }
+func pause(ctx context.Context, d time.Duration) { holdFor(ctx, nil, d) }
 
-// wait is pause that ends when ch is readable, too.
-func wait(ctx context.Context, ch <-chan struct{}, d time.Duration) {
+// holdFor is pause that ends when ch is readable, too.
+func holdFor(ctx context.Context, ch <-chan struct{}, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
