@@ -25,14 +25,14 @@ type imported struct {
 }
 
 // configHelp is what the help says about -config besides our own lines.
-const configHelp = "; also a Debezium connector's configuration (JSON, Strimzi, Helm values, docker-compose, Debezium Server's properties or variables) and its worker's properties. - is the standard input"
+const configHelp = "; also accepts a Debezium connector configuration (JSON, Strimzi, Helm values, docker-compose, Debezium Server properties or .env) and Connect worker properties. Use - for standard input"
 
 func (i *imported) declare(g *options.Group) {
-	g.Bool(&i.print, "config.print", false, "print all options that are set as one command line, and what is missing, and exit")
-	g.String(new(string), "config.connector", "", "`name` of the connector to take, if there are several")
-	g.List(new([]string), "config.ignore", nil, "`keys` to ignore")
-	g.String(&i.after, router.TransformsOption, "", `transforms behind the router, as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`)
-	g.Bool(&i.server, "debezium.server", false, "send as Debezium Server does: no explicit partition, the record's time is that of sending")
+	g.Bool(&i.print, "config.print", false, "print the effective configuration as a command line, list missing options, and exit")
+	g.String(new(string), "config.connector", "", "`name` of the connector to import if the files define several")
+	g.List(new([]string), "config.ignore", nil, "`keys` of the imported configuration to ignore")
+	g.String(&i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`)
+	g.Bool(&i.server, "debezium.server", false, "match Debezium Server: ignore explicit partitions and use the send time as the record timestamp")
 }
 
 // Claims implements options.Importer.
@@ -115,9 +115,9 @@ func writeOrigins(b *strings.Builder, set []options.Setting) {
 		text := fmt.Sprintf("%-*s  %s", width, s.Name, s.Source)
 		switch {
 		case s.Lacks:
-			text += "; put the value in the place of the placeholder"
+			text += "; replace the placeholder with its value"
 		case s.Hidden:
-			text += "; hidden here: put its value in the place of ***"
+			text += "; secret: replace *** with its value"
 		}
 		comment(b, text)
 	}

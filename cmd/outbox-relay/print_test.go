@@ -96,7 +96,7 @@ func TestConfigPrintOfPublicConfigurations(t *testing.T) {
 	for _, path := range paths {
 		given := []string{"-config", path, "-key.converter=string", "-value.converter=string", "-header.converter=simple", "-database.url=host=h user=u dbname=d", "-database.password=geheim", "-topic.prefix=p"}
 		code, stdout, _ := execute(t, nil, append(given, "-config.print")...)
-		if code != daemon.OK || strings.Contains(stdout, "in the place of the placeholder") {
+		if code != daemon.OK || strings.Contains(stdout, "replace the placeholder") {
 			continue // refused or missing, as testdata/expected says
 		}
 		printed++
@@ -155,7 +155,7 @@ func TestConfigPrintShape(t *testing.T) {
 		"# ignored, as by Debezium: " + path, "did you mean slot.name?",
 		"# notice: header.converter is not set",
 		path + ":4 slot.name\n", "environment variable OUTBOX_RELAY_LINGER_MS\n", " flag\n", " Debezium's default\n",
-		"hidden here", "OUTBOX_RELAY_DATABASE_PASSWORD='***' \\\noutbox-relay \\\n",
+		"secret: replace", "OUTBOX_RELAY_DATABASE_PASSWORD='***' \\\noutbox-relay \\\n",
 		" \\\n  -slot.name=theirs \\\n", " \\\n  -linger.ms=5", " \\\n  -log.level=debug",
 	} {
 		if !strings.Contains(stdout, want) {

@@ -44,13 +44,13 @@ var common = []string{
 	"web.listen-address", "log.level", "check", "print-ddl", "config.print", "config", "help", "version",
 }
 
-var examples = []string{`# The first start, which makes the slot:
+var examples = []string{`# First run, which creates the replication slot:
 outbox-relay -database.url postgres://relay@db:5432/shop \
   -table.include.list public.outbox -bootstrap.servers kafka:9092 -slot.create`,
-	`# Every later start, with options from a file and a secret from another:
+	`# Later runs, with a configuration file and a password file:
 OUTBOX_RELAY_DATABASE_PASSWORD_FILE=/run/secrets/pg \
   outbox-relay -config /etc/outbox-relay/outbox-relay.conf`,
-	`# What a Debezium connector's configuration comes to:
+	`# Show the options imported from a Debezium connector:
 outbox-relay -config connector.json \
   -bootstrap.servers kafka:9092 -config.print`}
 
@@ -60,10 +60,10 @@ func declare() (*options.Set, *settings) {
 	set := options.New(options.Program{
 		Name:     program,
 		Version:  buildinfo.Version(version),
-		Summary:  "Publishes the rows of an outbox table to Kafka, as Debezium's Outbox Event Router would, from PostgreSQL's WAL.",
+		Summary:  "Publishes events from a PostgreSQL outbox table to Kafka, using logical replication (CDC) or polling. Compatible with Debezium's Outbox Event Router.",
 		Common:   common,
 		Examples: examples,
-		Footer:   "Exit codes: 0 stopped in order, 1 starting again may help, 2 the configuration must change, 3 a person must decide, 4 stopped, but some events will be sent again.",
+		Footer:   "Exit codes: 0 graceful shutdown, 1 transient error (restart), 2 invalid configuration, 3 manual intervention required, 4 shutdown with unconfirmed events (expect duplicates).",
 	})
 	s.database.Declare(set.Group("PostgreSQL"), "LOGIN and REPLICATION", "the outbox table")
 	s.declarePolling(set.Group("Source"))
@@ -72,17 +72,17 @@ func declare() (*options.Set, *settings) {
 	s.declareTables(set.Group("Slot and publication"))
 	s.declareRouter(set.Group("Outbox Event Router"))
 	s.declareExpansion(set.Group("Outbox Event Router"))
-	s.declareConnector(set.Group("Debezium's connector"))
+	s.declareConnector(set.Group("Debezium connector"))
 	s.declareConverters(set.Group("Converters"))
 	s.declareTypes(set.Group("Column types"))
 	s.declareKafka(set.Group("Kafka"))
 	s.declareSecurity(set.Group("Kafka"))
 	s.declareTopics(set.Group("Topics"))
-	s.declareErrors(set.Group("Events that cannot be sent"))
-	s.resend.declare(set.Group("Sending again"))
+	s.declareErrors(set.Group("Error handling"))
+	s.resend.declare(set.Group("Resending"))
 	s.declareLimits(set.Group("Limits"))
 	s.declareOperation(set.Group("Operation"))
-	s.imported.declare(set.Group("Debezium's configuration"))
+	s.imported.declare(set.Group("Debezium import"))
 	set.SetImporter(&s.imported, configHelp)
 
 	set.Rule(func() error { s.chooseTables(set); return s.relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")
@@ -109,16 +109,16 @@ func (s *settings) unlessPrinting(rule func() error) func() error {
 
 func (s *settings) declareLimits(g *options.Group) {
 	r := &s.relay
-	g.Int(&r.Limits.Records, "max.queue.size", 65536, "`events` that may wait for acknowledgement", options.AtLeast(1))
-	g.Int(&r.Limits.Bytes, "max.queue.size.in.bytes", 8<<20, "memory of those events, in `bytes`", options.AtLeast(1<<20))
-	g.Duration(&r.ShutdownTimeout, "shutdown.timeout", 20*time.Second, "how long a stop may wait for acknowledgements; less than the supervisor allows", options.AtLeast(time.Duration(0)))
+	g.Int(&r.Limits.Records, "max.queue.size", 65536, "maximum number of unacknowledged `events`", options.AtLeast(1))
+	g.Int(&r.Limits.Bytes, "max.queue.size.in.bytes", 8<<20, "maximum memory for unacknowledged events, in `bytes`", options.AtLeast(1<<20))
+	g.Duration(&r.ShutdownTimeout, "shutdown.timeout", 20*time.Second, "how long a graceful shutdown waits for acknowledgements; keep it below the supervisor's stop timeout", options.AtLeast(time.Duration(0)))
 }
 
 func (s *settings) declareOperation(g *options.Group) {
 	s.web.Declare(g, ":9290")
-	g.Int(&s.maxTopics, "metrics.max-topics", relay.DefaultMaxTopics, "topics with metrics of their own; others are summed up", options.AtLeast(1), options.AtMost(10_000))
+	g.Int(&s.maxTopics, "metrics.max-topics", relay.DefaultMaxTopics, "maximum number of topics with per-topic metrics; further topics are aggregated", options.AtLeast(1), options.AtMost(10_000))
 	s.check.declare(g)
-	g.Duration(&s.relay.ReadyMaxAge, "ready.max-age", time.Minute, "age of the oldest unacknowledged event at which /readyz turns red", options.AtLeast(time.Millisecond))
+	g.Duration(&s.relay.ReadyMaxAge, "ready.max-age", time.Minute, "/readyz reports not ready when the oldest unacknowledged event is older than this", options.AtLeast(time.Millisecond))
 	s.log.Declare(g)
 	s.declareInformation(g)
 }

@@ -41,7 +41,7 @@ func TestDeadLettersAmongEvents(t *testing.T) {
 			set, _ := declare()
 			args := append([]string{"-bootstrap.servers", "kafka:9092", "-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", test.topic}, test.routing...)
 			err := set.Parse(args, nil)
-			if test.refused != (err != nil && strings.Contains(err.Error(), "events themselves go to")) {
+			if test.refused != (err != nil && strings.Contains(err.Error(), "regular events can be routed to")) {
 				t.Errorf("refused must be %t, got %v", test.refused, err)
 			}
 		})
@@ -52,7 +52,7 @@ func TestErrorsMistakes(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"would be lost":                   {"-errors.tolerance", "all"},
-		"nothing goes there":              {"-errors.deadletterqueue.topic.name", "dead"},
+		"has no effect unless":              {"-errors.deadletterqueue.topic.name", "dead"},
 		"errors.tolerance":                {"-errors.tolerance", "some"},
 		"allowed are letters":             {"-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", "a b"},
 		"is no LSN":                       {"-skip.lsn", "nowhere"},

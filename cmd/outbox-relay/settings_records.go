@@ -23,38 +23,38 @@ import (
 
 func (s *settings) declareRouter(g *options.Group) {
 	o := &s.router
-	g.String(&o.EventID, "table.field.event.id", o.EventID, "`column` that becomes the header id")
-	g.String(&o.EventKey, "table.field.event.key", o.EventKey, "`column` that becomes the record's key")
-	g.String(&o.EventType, "table.field.event.type", o.EventType, "`column` with the event's type; sent only if table.fields.additional.placement names it")
-	g.String(&o.EventPayload, "table.field.event.payload", o.EventPayload, "`column` that becomes the record's value")
-	g.String(&o.EventTimestamp, "table.field.event.timestamp", o.EventTimestamp, "timestamp `column` that becomes the record's time, instead of now")
-	g.String(&o.AdditionalPlacement, "table.fields.additional.placement", o.AdditionalPlacement, "more columns to send: column:header:alias, column:envelope:alias, column:partition")
+	g.String(&o.EventID, "table.field.event.id", o.EventID, "`column` sent as the id header")
+	g.String(&o.EventKey, "table.field.event.key", o.EventKey, "`column` sent as the record key")
+	g.String(&o.EventType, "table.field.event.type", o.EventType, "`column` with the event type; sent only if listed in table.fields.additional.placement")
+	g.String(&o.EventPayload, "table.field.event.payload", o.EventPayload, "`column` sent as the record value")
+	g.String(&o.EventTimestamp, "table.field.event.timestamp", o.EventTimestamp, "`column` used as the record timestamp instead of the current time")
+	g.String(&o.AdditionalPlacement, "table.fields.additional.placement", o.AdditionalPlacement, "additional columns to send, as a list of column:header:alias, column:envelope:alias or column:partition")
 	choice(g, router.Choices, &o.AdditionalMissing, "table.field.additional.missing", "what to do if an additional column is missing")
-	g.String(&o.RouteByField, "route.by.field", o.RouteByField, "`column` that chooses the topic")
-	g.String(&o.RouteTopicRegex, "route.topic.regex", o.RouteTopicRegex, "Java regular `expression` for its whole value; a value that does not match is the topic")
-	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` for a value that matches; groups are $1 or ${name}")
-	g.Bool(&o.RouteTombstoneOnEmptyPayload, "route.tombstone.on.empty.payload", false, "send null for a payload that is NULL or blank")
-	g.String(&o.TraceField, "tracing.span.context.field", "", "`column` with the trace's context (Quarkus: tracingspancontext); becomes the header traceparent")
-	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "at an UPDATE of the outbox, which is not relayed: log it, or stop")
+	g.String(&o.RouteByField, "route.by.field", o.RouteByField, "`column` that determines the topic")
+	g.String(&o.RouteTopicRegex, "route.topic.regex", o.RouteTopicRegex, "Java regular `expression` matched against the entire route.by.field value; a value that does not match is used as the topic name")
+	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` for a matching value; refer to capture groups as $1 or ${name}")
+	g.Bool(&o.RouteTombstoneOnEmptyPayload, "route.tombstone.on.empty.payload", false, "send a tombstone when the payload is NULL or blank")
+	g.String(&o.TraceField, "tracing.span.context.field", "", "`column` with the trace context (tracingspancontext in Quarkus), sent as the traceparent header")
+	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "how to handle an UPDATE of the outbox table, which is not relayed: warn and error log it, fatal stops the relay")
 }
 
 // declareExpansion adds the options of payloads that are more than text.
 func (s *settings) declareExpansion(g *options.Group) {
 	o := &s.router
 	g.String(&o.EventSchemaVersion, "table.field.event.schema.version", "", "int4 `column` with the version of the envelope's schema")
-	g.Bool(&o.ExpandJSONPayload, "table.expand.json.payload", false, "send a JSON payload as a structure, for value.converter json")
-	choice(g, router.Choices, &o.JSONPayloadNull, "table.json.payload.null.behavior", "what becomes of null fields when expanding")
-	choice(g, router.Choices, &o.JSONPayloadEmptyArray, "table.json.payload.empty.array.behavior", "what becomes of empty arrays when expanding")
-	choice(g, router.Choices, &o.FieldNameAdjustment, "field.name.adjustment.mode", "how names of expanded fields are adjusted")
-	choice(g, router.Choices, &o.ColumnNameAdjustment, "column.name.adjustment.mode", "how names of columns are adjusted before other options name them (field.name.adjustment.mode of Debezium's connector)")
-	choice(g, router.Choices, &o.SchemaNameAdjustment, "schema.name.adjustment.mode", "how the name of the envelope's schema is adjusted")
-	g.String(&o.TopicPrefix, "topic.prefix", "", "`name` of the source, in the envelope's schema name and the context headers")
+	g.Bool(&o.ExpandJSONPayload, "table.expand.json.payload", false, "parse a JSON payload and send it as a structured value instead of a string")
+	choice(g, router.Choices, &o.JSONPayloadNull, "table.json.payload.null.behavior", "how to handle null fields in an expanded payload")
+	choice(g, router.Choices, &o.JSONPayloadEmptyArray, "table.json.payload.empty.array.behavior", "how to handle empty arrays in an expanded payload")
+	choice(g, router.Choices, &o.FieldNameAdjustment, "field.name.adjustment.mode", "how to sanitize field names in an expanded payload")
+	choice(g, router.Choices, &o.ColumnNameAdjustment, "column.name.adjustment.mode", "how to sanitize column names; other options refer to the sanitized names (field.name.adjustment.mode in a Debezium connector)")
+	choice(g, router.Choices, &o.SchemaNameAdjustment, "schema.name.adjustment.mode", "how to sanitize the envelope schema name")
+	g.String(&o.TopicPrefix, "topic.prefix", "", "logical `name` of the source, used in the envelope schema name and the context headers")
 }
 
 // declareConnector adds the options of what the connector sends besides the row.
 func (s *settings) declareConnector(g *options.Group) {
-	g.Bool(&s.headers, "extended.headers.enabled", false, "send the headers __debezium.context.*, as Debezium does by default; needs topic.prefix")
-	options.Parsed(g, &s.relay.Unavailable, "unavailable.value.placeholder", "__debezium_unavailable_value", "`text` (or hex:…) for a large value that an UPDATE of the row's key left out of the WAL", parsePlaceholder)
+	g.Bool(&s.headers, "extended.headers.enabled", false, "send the __debezium.context.* headers, as Debezium does by default; requires topic.prefix")
+	options.Parsed(g, &s.relay.Unavailable, "unavailable.value.placeholder", "__debezium_unavailable_value", "`text` (or hex:…) sent for a TOASTed value that a primary key UPDATE omits from the WAL", parsePlaceholder)
 }
 
 // parsePlaceholder reads a text, or bytes in hexadecimal behind "hex:".
@@ -65,7 +65,7 @@ func parsePlaceholder(text string) ([]byte, error) {
 	}
 	b, err := hex.DecodeString(digits)
 	if err != nil {
-		return nil, fmt.Errorf("behind hex: %w", err)
+		return nil, fmt.Errorf("is not valid hexadecimal: %w", err)
 	}
 	return b, nil
 }
@@ -78,8 +78,8 @@ func (s *settings) declareTypes(g *options.Group) {
 	choice(g, schema.Choices, &t.BinaryHandling, "binary.handling.mode", "how bytea columns are sent")
 	choice(g, schema.Choices, &t.HStoreHandling, "hstore.handling.mode", "how hstore columns are sent")
 	choice(g, schema.Choices, &t.IntervalHandling, "interval.handling.mode", "how interval columns are sent")
-	g.Int(&t.MoneyFractionDigits, "money.fraction.digits", 2, "`digits` behind the point of money columns", options.AtLeast(0))
-	g.Bool(&t.IncludeUnknown, "include.unknown.datatypes", false, "send columns of types that Debezium does not know, as bytes")
+	g.Int(&t.MoneyFractionDigits, "money.fraction.digits", 2, "number of decimal `digits` in money columns", options.AtLeast(0))
+	g.Bool(&t.IncludeUnknown, "include.unknown.datatypes", false, "send columns of types that Debezium does not support as bytes")
 }
 
 // converter is the options of one of Connect's converters.
@@ -98,12 +98,12 @@ func (s *settings) declareConverters(g *options.Group) {
 		if kind == "header" {
 			words = []string{"simple", "string", "json"}
 		}
-		options.Parsed(g, &c.name, name, words[0], "how it becomes bytes: `"+strings.Join(words, "|")+"`, or the name of Connect's class", converterName(words))
-		g.Bool(&c.schemas, name+".schemas.enable", true, "for json: send the schema, too")
-		g.String(&c.decimals, name+".decimal.format", "BASE64", "for json: how decimals are written", options.OneOf("BASE64", "NUMERIC"))
+		options.Parsed(g, &c.name, name, words[0], "serialization format: `"+strings.Join(words, "|")+"`, or a Kafka Connect converter class", converterName(words))
+		g.Bool(&c.schemas, name+".schemas.enable", true, "json converter: include the schema in each record")
+		g.String(&c.decimals, name+".decimal.format", "BASE64", "json converter: encoding of decimals", options.OneOf("BASE64", "NUMERIC"))
 		if kind != "header" {
-			g.String(&c.delegate, name+".delegate.converter.type", "", "for binary: the converter of what is not bytea", options.OneOf("string", "json", "simple", "avro"))
-			g.Bool(&c.delegateSchemas, name+".delegate.converter.type.schemas.enable", true, "for a delegate json: send the schema, too")
+			g.String(&c.delegate, name+".delegate.converter.type", "", "binary converter: fallback converter for values that are not bytea", options.OneOf("string", "json", "simple", "avro"))
+			g.Bool(&c.delegateSchemas, name+".delegate.converter.type.schemas.enable", true, "json fallback converter: include the schema in each record")
 			c.registry.declare(g, kind)
 		}
 	}
@@ -114,7 +114,7 @@ func converterName(words []string) func(string) (string, error) {
 	return func(text string) (string, error) {
 		name := debezium.ConverterName(text)
 		if !slices.Contains(words, name) {
-			return "", fmt.Errorf("is not one of %s, nor the class of one", strings.Join(words, ", "))
+			return "", fmt.Errorf("is not one of %s, or a corresponding class name", strings.Join(words, ", "))
 		}
 		return name, nil
 	}
@@ -140,7 +140,7 @@ func (s *settings) checkHeaders() error {
 	case !s.headers:
 		return nil
 	case name == "":
-		return errors.New("topic.prefix: extended.headers.enabled sends it as the connector's logical name; name one")
+		return errors.New("topic.prefix: required by extended.headers.enabled, which sends it as the connector's logical name")
 	}
 	for _, header := range [][2]string{{"connectorLogicalName", name}, {"taskId", "0"}, {"connectorName", "postgresql"}, {"runId", outbox.NewID()}} {
 		s.router.Context = append(s.router.Context, router.ContextHeader{Key: "__debezium.context." + header[0], Value: header[1]})
@@ -161,7 +161,7 @@ func (s *settings) checkRouter() error {
 		topic = t.Before + "x" + t.After
 	}
 	if err := schema.CheckTopicName(topic); err != nil && topic != "" {
-		return fmt.Errorf("route.topic.replacement: no event could be sent: %w", err)
+		return fmt.Errorf("route.topic.replacement: always produces an invalid topic name: %w", err)
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (r *schemaRegistry) declare(g *options.Group, kind string) {
 func strategyName(text string) (string, error) {
 	name := strings.TrimPrefix(strings.TrimSpace(text), "io.confluent.kafka.serializers.subject.")
 	if !slices.Contains(registry.Strategies, name) {
-		return "", fmt.Errorf("is not one of %s, nor the class of one", strings.Join(registry.Strategies, ", "))
+		return "", fmt.Errorf("is not one of %s, or a corresponding class name", strings.Join(registry.Strategies, ", "))
 	}
 	return name, nil
 }

@@ -20,34 +20,34 @@ func word[T ~string](text string) (T, error) { return T(text), nil }
 
 func (s *settings) declarePolling(g *options.Group) {
 	p := &s.polling
-	options.Parsed(g, &s.relay.Mode, "mode", string(polling.Streams), "read events from the WAL, or poll the table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
-	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "`column` that orders polling: a number that the INSERT draws from a sequence")
-	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that keeps how far polling is, in a row named by slot.name", replication.ParseName)
-	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "time after which another polling relay takes over", options.AtLeast(time.Second))
-	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "longest pause between two looks at an idle table", options.AtLeast(time.Millisecond))
+	options.Parsed(g, &s.relay.Mode, "mode", string(polling.Streams), "replication reads events from the WAL; polling queries the outbox table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
+	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "serial or identity `column` that orders events in polling mode")
+	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that stores the polling checkpoint and lease, one row per slot.name", replication.ParseName)
+	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
+	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }
 
 func (s *settings) declareSlot(g *options.Group) {
 	r := &s.relay.Replication
 	g.String(&r.Slot, "slot.name", "outbox_relay", "replication `slot`")
-	g.Bool(&r.CreateSlot, "slot.create", false, "create a missing slot; for the first start only, because events from before it are not relayed")
-	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` with the inserts of the outbox table")
+	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
+	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table")
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
-		"filtered makes a missing publication for the outbox tables, all_tables for all, no_tables for none; disabled makes none",
+		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
 		word[start.Autocreate], options.OneOf("filtered", "all_tables", "no_tables", "disabled"))
-	g.Bool(&r.PublishUpdates, "publication.publish.updates", false, "make the publication with updates, too: Debezium treats an UPDATE of the primary key as an event")
-	g.Bool(&r.Failover, "slot.failover", false, "let standbys keep a copy of the slot (PostgreSQL 17)")
-	g.Duration(&r.StatusInterval, "status.update.interval.ms", 10*time.Second, "longest pause between reports to the server", options.AtLeast(100*time.Millisecond), options.AtMost(30*time.Second))
+	g.Bool(&r.PublishUpdates, "publication.publish.updates", false, "include updates when creating the publication; Debezium treats an UPDATE of the primary key as an event")
+	g.Bool(&r.Failover, "slot.failover", false, "create a failover slot, which is synchronized to standby servers (PostgreSQL 17 or later)")
+	g.Duration(&r.StatusInterval, "status.update.interval.ms", 10*time.Second, "maximum interval between replication status updates", options.AtLeast(100*time.Millisecond), options.AtMost(30*time.Second))
 }
 
 func (s *settings) declareSnapshot(g *options.Group) {
 	r := &s.relay.Replication
 	options.Parsed(g, &r.Snapshot, "snapshot.mode", string(start.NoData),
-		"no_data relays new rows only; initial first those that are there when the slot is made; initial_only exits after them; always relays them at each start; "+
-			"when_needed is initial, and also replaces a missing or lost slot. A snapshot needs SELECT on the tables, and a free slot",
+		"no_data sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
+			"when_needed is like initial and also recreates a missing or lost slot. A snapshot requires SELECT on the tables and a free replication slot",
 		word[start.SnapshotMode], options.OneOf("no_data", "initial", "initial_only", "always", "when_needed"))
-	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` for the rows of a snapshot, such as published_at IS NULL")
-	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` that order a snapshot; without them rows come as they are stored")
+	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL")
+	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is physical order")
 }
 
 // declareTables adds the lists that choose tables, messages and columns.
@@ -56,13 +56,13 @@ func (s *settings) declareTables(g *options.Group) {
 	list := func(dst *replication.List, name, def, help string) {
 		options.Parsed(g, dst, name, def, help, replication.ParseList)
 	}
-	list(&t.IncludeTables, "table.include.list", "public.outbox", "outbox `tables`: regular expressions for a whole schema.table, separated by commas")
-	list(&t.ExcludeTables, "table.exclude.list", "", "all `tables` but these are an outbox, instead of table.include.list")
-	list(&t.IncludeSchemas, "schema.include.list", "", "`schemas` whose tables may be an outbox")
-	list(&t.ExcludeSchemas, "schema.exclude.list", "", "all `schemas` but these, instead of schema.include.list")
-	list(&m.Include, "message.prefix.include.list", "", "outbox without a table: `prefixes` of messages of pg_logical_emit_message that are events, as regular expressions")
-	list(&m.Exclude, "message.prefix.exclude.list", "", "all `prefixes` but these, instead of message.prefix.include.list")
-	list(&s.relay.ExcludeColumns, "column.exclude.list", "", "`columns` to leave out: regular expressions for a whole schema.table.column")
+	list(&t.IncludeTables, "table.include.list", "public.outbox", "outbox `tables`, as comma-separated regular expressions that match the full schema.table name")
+	list(&t.ExcludeTables, "table.exclude.list", "", "treat all but these `tables` as outbox tables; alternative to table.include.list")
+	list(&t.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables")
+	list(&t.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list")
+	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required")
+	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
+	list(&s.relay.ExcludeColumns, "column.exclude.list", "", "`columns` to exclude, as regular expressions that match the full schema.table.column name")
 }
 
 // chooseTables takes the default back if another list was given: what Debezium
@@ -83,10 +83,10 @@ func (s *settings) checkPolling() error {
 		return nil
 	}
 	if s.relay.Replication.Messages.Enabled() {
-		return errors.New("mode: polling reads tables; messages of pg_logical_emit_message are only in the WAL")
+		return errors.New("mode: polling cannot relay pg_logical_emit_message messages, which exist only in the WAL; use -mode replication or remove the message.prefix.* options")
 	}
 	if mode := s.relay.Replication.Snapshot; mode != start.NoData && mode != start.Initial {
-		return fmt.Errorf("snapshot.mode: %s is not for polling, which knows %s and %s", mode, start.NoData, start.Initial)
+		return fmt.Errorf("snapshot.mode: %s is not supported in polling mode; use %s or %s", mode, start.NoData, start.Initial)
 	}
 	return nil
 }
