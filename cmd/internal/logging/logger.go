@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 )
 
 // The formats that New knows.
@@ -105,10 +106,6 @@ func (r *Recent) WriteLevel(level zerolog.Level, p []byte) (int, error) {
 	return len(p), nil
 }
 
-// every is the pause between two lines about the same failure: often enough to see that it goes on, seldom enough
-// that an outage of a day does not fill a disk.
-const every = 30 * time.Second
-
 // Repeated logs one kind of failure that is tried again and again: the first one at once, and one with another reason; then
 // at most one line in 30 s with the number of attempts, and one line when it works again, with how long that took. It is
 // safe for concurrent use.
@@ -120,8 +117,8 @@ type Repeated struct {
 	mu     sync.Mutex
 	count  int       // failures since it last worked
 	since  time.Time // when the first of them was
-	logged time.Time // when a line was last written
-	reason string    // of that line
+	limit  loglimit.Limiter
+	reason string // of the last line
 }
 
 // NewRepeated returns a Repeated that writes these two messages.
@@ -141,10 +138,14 @@ func (r *Repeated) FailedBy(reason string, err error, fields ...func(*zerolog.Ev
 	r.count++
 	if r.count == 1 {
 		r.since = now
-	} else if reason == r.reason && now.Sub(r.logged) < every {
+	}
+	if r.count == 1 || reason != r.reason {
+		r.limit.Reset()
+	}
+	if !r.limit.Allow(now) {
 		return
 	}
-	r.logged, r.reason = now, reason
+	r.reason = reason
 	e := r.log.Warn().Err(err).Int("attempt", r.count)
 	if r.count > 1 {
 		e = e.Str("failing_for", now.Sub(r.since).Round(time.Millisecond).String())
