@@ -36,7 +36,7 @@ type settings struct {
 // common are the options that -help shows.
 var common = []string{
 	"database.url", "database.hostname", "database.port", "database.user", "database.password.file", "database.dbname", "database.sslmode",
-	"mode", "slot.name", "slot.create", "publication.name", "snapshot.mode", "table.include.list",
+	"mode", "slot.name", "slot.create", "slot.recover", "publication.name", "snapshot.mode", "table.include.list",
 	"table.fields.additional.placement", "route.by.field", "route.topic.regex", "route.topic.replacement", "table.expand.json.payload",
 	"key.converter", "value.converter",
 	"bootstrap.servers", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
@@ -68,6 +68,7 @@ func declare() (*options.Set, *settings) {
 	s.database.Declare(set.Group("PostgreSQL"), "LOGIN and REPLICATION", "the outbox table")
 	s.declarePolling(set.Group("Source"))
 	s.declareSlot(set.Group("Slot and publication"))
+	s.declareRecovery(set.Group("Slot and publication"))
 	s.declareSnapshot(set.Group("Slot and publication"))
 	s.declareTables(set.Group("Slot and publication"))
 	s.declareRouter(set.Group("Outbox Event Router"))
@@ -87,6 +88,7 @@ func declare() (*options.Set, *settings) {
 
 	set.Rule(func() error { s.chooseTables(set); return s.relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")
 	set.Rule(s.checkPolling, "table.include.list", "progress.table", "lease.duration")
+	set.Rule(s.checkRecovery, "table.include.list")
 	set.Rule(s.checkHeaders, "topic.prefix")
 	set.Rule(s.checkRouter, "route.topic.regex", "route.topic.replacement")
 	set.Rule(func() error { _, err := s.transforms(); return err })

@@ -51,6 +51,7 @@ type Config struct {
 	Replication     start.Config
 	Polling         *polling.Config // how a table is polled, and its progress found
 	Mode            polling.Mode    // polling.Polls or polling.Streams; the progress table may name the other, which then changes
+	Recover         bool            // slot.recover
 	Router          *router.Router
 	ExcludeColumns  replication.List           // column.exclude.list: schema.table.column that the router does not see; may be empty
 	Unavailable     []byte                     // unavailable.value.placeholder
