@@ -1,0 +1,129 @@
+package kafkaread
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/IBM/sarama"
+)
+
+// Partitions lists a topic's partitions in order.
+func (r *Reader) Partitions(ctx context.Context, topic string) ([]Partition, error) {
+	var count int
+	err := r.retry(ctx, func() (err error) {
+		count, err = r.refreshMetadata(ctx, topic)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("describe topic %s: %w", topic, err)
+	}
+	partitions := make([]Partition, count)
+	for i := range partitions {
+		partitions[i] = Partition{Topic: topic, ID: int32(i)}
+	}
+	return partitions, nil
+}
+
+// refreshMetadata caches a topic's leaders and returns its partition count.
+func (r *Reader) refreshMetadata(ctx context.Context, topic string) (int, error) {
+	var resp *sarama.MetadataResponse
+	err := r.requestAny(ctx, func(b *sarama.Broker) (err error) {
+		resp, err = b.GetMetadata(sarama.NewMetadataRequest(protocol, []string{topic}))
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case len(resp.Topics) != 1:
+		return 0, sarama.ErrIncompleteResponse
+	case resp.Topics[0].Err == sarama.ErrUnknownTopicOrPartition:
+		return 0, ErrUnknownTopic
+	case resp.Topics[0].Err != sarama.ErrNoError:
+		return 0, resp.Topics[0].Err
+	}
+	addrs := map[int32]string{}
+	r.brokers = r.brokers[:0]
+	for _, b := range resp.Brokers {
+		addrs[b.ID()] = b.Addr()
+		r.brokers = append(r.brokers, b.Addr())
+	}
+	for _, p := range resp.Topics[0].Partitions {
+		r.leaders[Partition{Topic: topic, ID: p.ID}] = addrs[p.Leader]
+	}
+	return len(resp.Topics[0].Partitions), nil
+}
+
+// Range is the offsets from Start up to, but not including, End.
+type Range struct {
+	Start int64
+	End   int64
+}
+
+// Offsets returns a partition's log start offset and its high watermark.
+func (r *Reader) Offsets(ctx context.Context, p Partition) (Range, error) {
+	var offsets Range
+	err := r.retry(ctx, func() (err error) {
+		if offsets.Start, err = r.listOffset(ctx, p, sarama.OffsetOldest); err != nil {
+			return err
+		}
+		offsets.End, err = r.listOffset(ctx, p, sarama.OffsetNewest)
+		return err
+	})
+	if err != nil {
+		return Range{}, fmt.Errorf("list offsets of partition %s: %w", p, err)
+	}
+	return offsets, nil
+}
+
+func (r *Reader) listOffset(ctx context.Context, p Partition, which int64) (int64, error) {
+	req := sarama.NewOffsetRequest(protocol)
+	req.AddBlock(p.Topic, p.ID, which, 1)
+	var resp *sarama.OffsetResponse
+	err := r.requestLeader(ctx, p, func(b *sarama.Broker) (err error) {
+		resp, err = b.GetAvailableOffsets(req)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	block := resp.GetBlock(p.Topic, p.ID)
+	switch {
+	case block == nil:
+		return 0, sarama.ErrIncompleteResponse
+	case block.Err != sarama.ErrNoError:
+		return 0, block.Err
+	}
+	return block.Offset, nil
+}
+
+// TopicConfig returns the named settings of a topic. It requires the DescribeConfigs ACL.
+func (r *Reader) TopicConfig(ctx context.Context, topic string, names ...string) (map[string]string, error) {
+	req := &sarama.DescribeConfigsRequest{
+		Version:   2,
+		Resources: []*sarama.ConfigResource{{Type: sarama.TopicResource, Name: topic, ConfigNames: names}},
+	}
+	var resp *sarama.DescribeConfigsResponse
+	err := r.retry(ctx, func() error {
+		err := r.requestAny(ctx, func(b *sarama.Broker) (err error) {
+			resp, err = b.DescribeConfigs(req)
+			return err
+		})
+		switch {
+		case err != nil:
+			return err
+		case len(resp.Resources) != 1:
+			return sarama.ErrIncompleteResponse
+		case resp.Resources[0].ErrorCode != 0:
+			return sarama.KError(resp.Resources[0].ErrorCode)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("describe the configuration of topic %s: %w", topic, err)
+	}
+	values := map[string]string{}
+	for _, entry := range resp.Resources[0].Configs {
+		values[entry.Name] = entry.Value
+	}
+	return values, nil
+}

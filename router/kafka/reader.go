@@ -1,0 +1,29 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+)
+
+// NewReader returns a read_committed partition reader that connects and authenticates as a Producer
+// with this configuration does. It serves this module's commands; the reader's API is not stable.
+func NewReader(cfg Config) *kafkaread.Reader {
+	cfg = cfg.withDefaults()
+	return kafkaread.New(kafkaread.Config{
+		Bootstrap:    cfg.BootstrapServers,
+		Dial:         cfg.dialReader,
+		Backoff:      cfg.backoff,
+		RetryTimeout: cfg.RequestTimeout,
+	})
+}
+
+func (c *Config) dialReader(ctx context.Context, addr string) (kafkaread.Conn, error) {
+	opened := newConn(context.WithoutCancel(ctx), addr)
+	defer context.AfterFunc(ctx, opened.cut)()
+	if err := opened.greet(c); err != nil {
+		opened.close()
+		return kafkaread.Conn{}, err
+	}
+	return kafkaread.Conn{Broker: opened.broker, Close: opened.close}, nil
+}
