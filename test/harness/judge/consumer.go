@@ -26,7 +26,7 @@ type ConsumerConfig struct {
 	Observe func(r *kgo.Record)
 }
 
-// Consumer reads all partitions of some topics, from the start or from given offsets, and keeps what Judge needs of each
+// Consumer reads the committed records of some topics, from the start or from given offsets, and keeps what Judge needs of each
 // record: about 200 bytes, values not included. Its methods may be called by several goroutines.
 type Consumer struct {
 	config ConsumerConfig
@@ -37,6 +37,7 @@ type Consumer struct {
 	mu      sync.Mutex
 	records []Record
 	ids     map[string]int // how often each id arrived
+	next    Offsets        // after the last record or transaction marker that was read
 	err     error          // the last trouble a poll has told
 	changed chan struct{}  // closed and replaced when records arrive
 }
@@ -52,6 +53,8 @@ func NewConsumer(config ConsumerConfig) (*Consumer, error) {
 		kgo.ConsumePartitions(config.offsets()),
 		kgo.ConsumeTopics(config.Topics...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords(), // a partition may end with a transaction marker
 		kgo.MetadataMinAge(topicRefresh / 5),
 		kgo.MetadataMaxAge(topicRefresh),
 	}
@@ -65,7 +68,7 @@ func NewConsumer(config ConsumerConfig) (*Consumer, error) {
 	ctx, cancel := context.WithCancel(context.Background()) // ended by Close
 	c := &Consumer{
 		config: config, client: client, cancel: cancel, done: make(chan struct{}),
-		ids: map[string]int{}, changed: make(chan struct{}),
+		ids: map[string]int{}, next: Offsets{}, changed: make(chan struct{}),
 	}
 	go c.run(ctx)
 	return c, nil
@@ -110,6 +113,13 @@ func (c *Consumer) add(fetches kgo.Fetches) {
 		c.err = fmt.Errorf("consume %s/%d: %w", topic, partition, err)
 	})
 	fetches.EachRecord(func(r *kgo.Record) {
+		if c.next[r.Topic] == nil {
+			c.next[r.Topic] = map[int32]int64{}
+		}
+		c.next[r.Topic][r.Partition] = r.Offset + 1
+		if r.Attrs.IsControl() {
+			return
+		}
 		if c.config.Observe != nil {
 			c.config.Observe(r)
 		}
@@ -170,23 +180,28 @@ func (c *Consumer) WaitFor(ctx context.Context, rows []Committed) error {
 	})
 }
 
-// Written counts the records that the topics hold now, from where the reading began. Offsets have no gaps without
-// transactions and compaction. A leader that was just elected is waited for.
+// Written counts the committed records that the topics hold now, from where the reading began.
 func (c *Consumer) Written(ctx context.Context) (n int, err error) {
-	topics := slices.Concat(c.config.Topics, slices.Collect(maps.Keys(c.config.From)))
-	ends, err := Ends(ctx, c.client, topics...)
-	return Sum(ends) - Sum(c.config.From), err
+	err = c.ReadAll(ctx)
+	n, _ = c.Count()
+	return n, err
 }
 
-// ReadAll waits until all that the topics hold now has been read.
+// ReadAll waits until every partition has been read to its current high watermark, which includes waiting for open
+// transactions to end.
 func (c *Consumer) ReadAll(ctx context.Context) error {
-	written, err := c.Written(ctx)
+	topics := slices.Concat(c.config.Topics, slices.Collect(maps.Keys(c.config.From)))
+	ends, err := Ends(ctx, c.client, topics...)
 	if err != nil {
 		return err
 	}
 	return c.wait(ctx, func() error {
-		if len(c.records) < written {
-			return fmt.Errorf("%d of %d records are read", len(c.records), written)
+		for topic, partitions := range ends {
+			for partition, end := range partitions {
+				if next := max(c.next[topic][partition], c.config.From[topic][partition]); next < end {
+					return fmt.Errorf("%s/%d is read to offset %d of %d", topic, partition, next, end)
+				}
+			}
 		}
 		return nil
 	})
