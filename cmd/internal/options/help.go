@@ -48,7 +48,7 @@ func (s *Set) Usage(w io.Writer, all bool) error {
 	for _, g := range s.inOrder() {
 		var options []*Option
 		for _, o := range g.options {
-			if all || len(shown) == 0 || shown[o] {
+			if all || len(shown) == 0 && o.current() || shown[o] {
 				options = append(options, o)
 			}
 		}

@@ -53,7 +53,7 @@ func TestCommonOptions(t *testing.T) {
 		args    string
 		options int
 		more    bool
-	}{{"-help", 2, true}, {"-h", 2, true}, {"-help all", 6, false}, {"-help=all", 6, false}} {
+	}{{"-help", 2, true}, {"-h", 2, true}, {"-help all", 9, false}, {"-help=all", 9, false}} {
 		var out bytes.Buffer
 		var info *options.InfoError
 		if err := s.Parse(strings.Fields(test.args), nil); !errors.As(err, &info) {
@@ -62,7 +62,7 @@ func TestCommonOptions(t *testing.T) {
 		if err := info.Answer(t.Context(), &out); err != nil {
 			t.Fatalf("%s: %v", test.args, err)
 		}
-		if n := strings.Count(out.String(), "\n  -"); n != test.options || strings.Contains(out.String(), "shows 4 more options") != test.more ||
+		if n := strings.Count(out.String(), "\n  -"); n != test.options || strings.Contains(out.String(), "shows 7 more options") != test.more ||
 			strings.Contains(out.String(), "Others:") == test.more {
 			t.Errorf("%s shows %d options:\n%s", test.args, n, out.String())
 		}

@@ -114,6 +114,9 @@ type Option struct {
 	source   Source
 	wrong    bool
 	lacks    bool // the text is no value yet
+
+	alias       bool   // an old name, which holds no value itself
+	deprecation string // advice for users of a deprecated option
 }
 
 // assign stores one value. The error shows the value unless it is secret.

@@ -67,6 +67,9 @@ type Set struct {
 	rules   []rule
 
 	importer Importer
+
+	aliases        map[string]Alias // by old name
+	deprecatedUses []deprecatedUse
 }
 
 // rule is a condition over several options.
@@ -81,6 +84,7 @@ func New(program Program) *Set {
 		program: program,
 		prefix:  variable(program.Name) + "_",
 		byName:  map[string]*Option{},
+		aliases: map[string]Alias{},
 	}
 	g := s.Group("This program")
 	g.List(new([]string), configName, nil, "`file` of name=value lines; given several times, the later wins")
@@ -88,6 +92,9 @@ func New(program Program) *Set {
 	g.Info("version", "print the version and exit", func(context.Context, *InfoError) (string, error) {
 		return fmt.Sprintf("%s %s (%s)", program.Name, program.Version, runtime.Version()), nil
 	})
+	g.Info("completion", "print a shell completion script and exit", s.completionScript, "bash", "zsh", "fish")
+	g.Info("print-man", "print the man page and exit", s.manPage)
+	g.Info("print-options", "print all options as Markdown and exit", s.markdownReference)
 	return s
 }
 
@@ -120,6 +127,7 @@ func (s *Set) Parse(args, env []string) error {
 	line, lineMistakes := s.splitArgs(args)
 	vars, varMistakes := s.readEnviron(env)
 	files := s.readFiles(configPaths(line, vars))
+	line, vars, files.out = s.resolveAliases(line), s.resolveAliases(vars), s.resolveAliases(files.out)
 	imported, fileMistakes := s.importAll(files.foreign, env, files.out, vars, line)
 	fileMistakes = append(fileMistakes, files.mistakes...)
 

@@ -78,7 +78,7 @@ func (s *Set) Source(name string) Source {
 func (s *Set) Effective() []Setting {
 	var out []Setting
 	for o := range s.each() {
-		if !o.info {
+		if !o.info && !o.alias {
 			shown := o.show(o.text)
 			setting := Setting{Name: o.name, Value: shown, Hidden: shown != o.text, Lacks: o.lacks, Source: o.source, Variable: s.prefix + variable(o.name)}
 			if o.lacks {
