@@ -5,13 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outbox-relay/outbox-relay/internal/metricdesc"
 )
 
 var update = flag.Bool("update", false, "write docs/metrics.md anew")
@@ -46,53 +46,17 @@ func Compare(t *testing.T, reg prometheus.Collector, program, prefix string) {
 	}
 }
 
-// Prometheus's library shows a description only as text, which this takes apart:
-//
-//	Desc{fqName: "x_total", help: "What.", unit: "", constLabels: {slot="s"}, variableLabels: {topic}}
-var (
-	descText = regexp.MustCompile(`^Desc\{fqName: ("(?:[^"\\]|\\.)*"), help: ("(?:[^"\\]|\\.)*"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
-	constant = regexp.MustCompile(`([A-Za-z_]\w*)="(?:[^"\\]|\\.)*"`)
-	variable = regexp.MustCompile(`[A-Za-z_]\w*`)
-)
-
 // Table lists the series that begin with prefix, also those that have no value yet. The label slot, which is the same for
 // all series of a relay, is left out.
 func Table(reg prometheus.Collector, prefix string) (string, error) {
-	descriptions := make(chan *prometheus.Desc)
-	go func() {
-		defer close(descriptions)
-		reg.Describe(descriptions)
-	}()
+	metrics, err := metricdesc.List(reg)
 	var rows []string
-	var err error
-	for d := range descriptions {
-		m := descText.FindStringSubmatch(d.String())
-		if m == nil {
-			err = fmt.Errorf("describe the metric %s: its description has another form than expected", d)
-			continue
-		}
-		labels := variable.FindAllString(m[4], -1)
-		for _, label := range constant.FindAllStringSubmatch(m[3], -1) {
-			if label[1] != "slot" {
-				labels = append(labels, label[1])
-			}
-		}
-		slices.Sort(labels)
-		if name := unquote(m[1]); strings.HasPrefix(name, prefix) {
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", name, strings.Join(labels, ", "), cell.Replace(unquote(m[2]))))
+	for _, metric := range metrics {
+		if strings.HasPrefix(metric.Name, prefix) {
+			labels := slices.DeleteFunc(metric.Labels, func(label string) bool { return label == "slot" })
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", metric.Name, strings.Join(labels, ", "), metric.MarkdownHelp()))
 		}
 	}
 	slices.Sort(rows)
 	return "| series | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, ""), err
 }
-
-func unquote(s string) string {
-	u, err := strconv.Unquote(s)
-	if err != nil {
-		return s
-	}
-	return u
-}
-
-// cell keeps a help text from breaking its row.
-var cell = strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;")
