@@ -1,0 +1,81 @@
+// Package release builds the programs of earlier releases from git history and caches them.
+package release
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
+)
+
+// Version is the git revision of a release.
+type Version string
+
+// The releases whose interfaces and stored data must keep working.
+const (
+	First  Version = "1166d3f"
+	Second Version = "b0aa9e7"
+)
+
+// All lists the releases, oldest first.
+var All = []Version{First, Second}
+
+// Relay returns the path of the release's outbox-relay.
+func Relay(t testing.TB, version Version) string {
+	t.Helper()
+	return filepath.Join(Source(t, version), "bin", "outbox-relay")
+}
+
+// Pruner returns the path of the release's outbox-pruner.
+func Pruner(t testing.TB, version Version) string {
+	t.Helper()
+	return filepath.Join(Source(t, version), "bin", "outbox-pruner")
+}
+
+// Source returns a directory with the release's source tree. Tests must not modify it.
+func Source(t testing.TB, version Version) string {
+	t.Helper()
+	need.FullSuite(t, "an earlier release")
+	if _, err := run(t.Context(), "", "git", "cat-file", "-e", string(version)+"^{commit}"); err != nil {
+		need.Missing(t, "release %s is not in the git history (run git fetch --unshallow): %v", version, err)
+	}
+	dir, err := cachedir.Entry(t.Context(), "release-"+string(version), version.build)
+	if err != nil {
+		t.Fatalf("build release %s: %v", version, err)
+	}
+	return dir
+}
+
+func (v Version) build(ctx context.Context, dir string) error {
+	root, err := run(ctx, "", "git", "rev-parse", "--show-toplevel")
+	if err != nil {
+		return err
+	}
+	archive := filepath.Join(dir, "source.tar")
+	for _, command := range [][]string{
+		{"git", "-C", root, "archive", "--output", archive, string(v)},
+		{"tar", "-xf", archive},
+		{"go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "bin/", "./cmd/outbox-relay", "./cmd/outbox-pruner"},
+	} {
+		if _, err := run(ctx, dir, command...); err != nil {
+			return err
+		}
+	}
+	return os.Remove(archive)
+}
+
+func run(ctx context.Context, dir string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
