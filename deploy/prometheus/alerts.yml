@@ -1,9 +1,8 @@
-# Alerts for outbox-relay. Each has a page in docs/runbook.md: what it means, what to look at, what to do.
+# Alerts for outbox-relay. Each has a section in docs/runbook.md.
 #
-# severity critical: events do not flow, or will be lost; somebody should look now. warning: look today.
-# The relay's job label must be outbox-relay. Of two relays on one slot the spare is never ready, so what matters is the best
-# of a slot's relays: max by (slot). Sizes and times are starting points; set them to what your consumers can wait for
-# and your disk can hold.
+# Severity critical: events are not flowing or are about to be lost; page an operator. Warning: handle it today.
+# The relay's job label must be outbox-relay. A standby relay is never ready, so the rules aggregate with max by (slot).
+# Thresholds are starting points: adjust them to your latency requirements and disk size.
 groups:
   - name: outbox-relay
     rules:
@@ -14,7 +13,7 @@ groups:
           severity: critical
         annotations:
           summary: No outbox-relay can be scraped
-          description: Events wait in the outbox and PostgreSQL keeps WAL for the slot.
+          description: If no relay is running, events are delayed and the slot retains WAL.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydown
 
       - alert: OutboxRelayGone
@@ -23,8 +22,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Nothing relays slot {{ $labels.slot }} any more
-          description: A relay of this slot was there within the last 6 hours and is not scraped now.
+          summary: Slot {{ $labels.slot }} has no relay
+          description: This slot had a relay within the last 6 hours. If it exited with code 3, check for a lost slot.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygone
 
       - alert: OutboxRelayNotReady
@@ -34,7 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: No relay of slot {{ $labels.slot }} is ready
-          description: The relay runs and events do not flow; /readyz and the log tell why.
+          description: Events are not being delivered. /readyz and the log give the reason.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
 
       - alert: OutboxRelayRestarting
@@ -42,8 +41,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: outbox-relay on {{ $labels.instance }} starts again and again
-          description: It was started {{ $value }} times within 15 minutes; its exit code says whether a restart can help.
+          summary: outbox-relay on {{ $labels.instance }} keeps restarting
+          description: It restarted {{ $value }} times in 15 minutes. Its exit code says whether a restart can help.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayrestarting
 
       - alert: OutboxRelaySlotLost
@@ -54,7 +53,7 @@ groups:
           severity: critical
         annotations:
           summary: Slot {{ $labels.slot }} is {{ $labels.state }}
-          description: Events committed since the slot's last position are not in Kafka and will not come by themselves.
+          description: Events committed since the slot's last confirmed position are not in Kafka until recovery completes.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
 
       - alert: OutboxRelaySlotInDanger
@@ -63,8 +62,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Slot {{ $labels.slot }} will be lost after {{ $value | humanize1024 }}B more WAL
-          description: max_slot_wal_keep_size is nearly reached. When it is, PostgreSQL drops the WAL that the relay still needs.
+          summary: Slot {{ $labels.slot }} will be invalidated after {{ $value | humanize1024 }}B more WAL
+          description: max_slot_wal_keep_size is nearly reached. PostgreSQL will then remove WAL that the relay still needs.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
 
       - alert: OutboxRelayWALRetained
@@ -73,8 +72,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: PostgreSQL keeps {{ $value | humanize1024 }}B of WAL for slot {{ $labels.slot }}
-          description: Without max_slot_wal_keep_size this goes on until the disk is full.
+          summary: PostgreSQL retains {{ $value | humanize1024 }}B of WAL for slot {{ $labels.slot }}
+          description: Without max_slot_wal_keep_size, the WAL grows until the disk is full.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaywalretained
 
       - alert: OutboxRelayLate
@@ -84,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: Events of slot {{ $labels.slot }} are {{ $value | humanizeDuration }} late
-          description: The oldest event that was read and not acknowledged is that old.
+          description: This is the age of the oldest event that Kafka has not acknowledged.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaylate
 
       - alert: OutboxRelayBehind
@@ -94,7 +93,7 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.slot }} is {{ $value | humanize1024 }}B of WAL behind
-          description: The relay has been that far behind the server's writing for 15 minutes.
+          description: Replication lag has exceeded 1 GiB for 15 minutes.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaybehind
 
       - alert: OutboxRelayPublishFailing
@@ -103,8 +102,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Kafka does not acknowledge batches of slot {{ $labels.slot }} ({{ $labels.reason }})
-          description: The relay sends them again, in order, until they are acknowledged.
+          summary: Produce requests are failing for slot {{ $labels.slot }} ({{ $labels.reason }})
+          description: The relay retries in order until Kafka acknowledges them.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaypublishfailing
 
       - alert: OutboxRelayDeadLetters
@@ -113,7 +112,7 @@ groups:
           severity: warning
         annotations:
           summary: Events of slot {{ $labels.slot }} go to the dead-letter topic ({{ $labels.reason }})
-          description: They can never be sent where they belong; later events of the same key go on without them.
+          description: Consumers do not receive these events. Later events of the same key are still delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
       - alert: OutboxRelayReconnecting
@@ -121,8 +120,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The relay of slot {{ $labels.slot }} keeps losing PostgreSQL ({{ $labels.reason }})
-          description: It lost the replication session {{ $value | printf "%.0f" }} times within 15 minutes.
+          summary: The relay of slot {{ $labels.slot }} keeps reconnecting to PostgreSQL ({{ $labels.reason }})
+          description: The connection failed {{ $value | printf "%.0f" }} times in 15 minutes.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayreconnecting
 
       - alert: OutboxRelaySlotUnobserved
@@ -131,8 +130,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Slot {{ $labels.slot }} cannot be looked up in the catalog
-          description: The series about the slot and its WAL are missing, so the alerts about them are blind.
+          summary: The state of slot {{ $labels.slot }} cannot be queried
+          description: The slot and WAL metrics are missing, so their alerts cannot fire.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunobserved
 
       - alert: OutboxRelaySlotCreated
@@ -142,8 +141,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The relay on {{ $labels.instance }} has made slot {{ $labels.slot }}
-          description: Expected at the first start. Otherwise, events committed while there was no slot were not relayed.
+          summary: The relay on {{ $labels.instance }} created slot {{ $labels.slot }}
+          description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
       - alert: OutboxRelayUpdatesIgnored
@@ -151,8 +150,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Rows of the outbox of slot {{ $labels.slot }} are being updated
-          description: The outbox is insert-only. UPDATEs are counted and not relayed.
+          summary: Outbox rows of slot {{ $labels.slot }} are being updated
+          description: The outbox is insert-only. UPDATEs are counted but not delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayupdatesignored
 
       - alert: OutboxRelayVacuumHeld
@@ -161,8 +160,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Slot {{ $labels.slot }} holds vacuum of the catalogs back by {{ $value | humanize }} transactions
-          description: At two billion PostgreSQL stops accepting writes.
+          summary: The catalog_xmin of slot {{ $labels.slot }} is {{ $value | humanize }} transactions old
+          description: Near two billion, PostgreSQL rejects writes to prevent transaction ID wraparound.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayvacuumheld
 
       - alert: OutboxRelayTableBehind
@@ -171,8 +170,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} events wait in the outbox of {{ $labels.slot }}'
-          description: The relay polls the table and has been that far behind for 15 minutes.
+          summary: '{{ $value | humanize }} events are waiting in the outbox of {{ $labels.slot }}'
+          description: The polling backlog has exceeded 100,000 events for 15 minutes.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaytablebehind
 
       - alert: OutboxRelayGapsOpen
@@ -181,8 +180,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} positions of the outbox of {{ $labels.slot }} are still open'
-          description: A transaction that has written an event stays open while others roll back. Its events come late, and each look at the table costs more.
+          summary: '{{ $value | humanize }} position gaps in the outbox of {{ $labels.slot }} are still open'
+          description: A long transaction may still fill them. Its events are delayed, and polling costs more.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygapsopen
 
       - alert: OutboxRelayLeaseTakeovers
@@ -190,8 +189,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Relays take the lease of {{ $labels.slot }} from each other
-          description: Each time a relay was killed, frozen or cut off from PostgreSQL for longer than lease.duration.
+          summary: The lease of {{ $labels.slot }} keeps expiring
+          description: Each time, the leader was down, frozen or disconnected from PostgreSQL for longer than lease.duration.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayleasetakeovers
 
       - alert: OutboxRelayEventsVanish
@@ -199,8 +198,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Transactions of {{ $labels.slot }} take positions in the outbox and leave no event
-          description: If the application deletes its events in the transaction that writes them, none of them is ever relayed.
+          summary: Outbox rows of {{ $labels.slot }} disappear before they are polled
+          description: Polling cannot deliver rows that the application or a cleanup job has already deleted.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayeventsvanish
 
   - name: outbox-pruner
@@ -220,8 +219,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Passes of the pruner fail ({{ $labels.reason }})
-          description: More than three passes failed in 30 minutes. Only rows that are proven to be relayed were deleted.
+          summary: Pruner passes are failing ({{ $labels.reason }})
+          description: More than three passes failed in 30 minutes. Only rows with proof of delivery were deleted.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
 
       - alert: OutboxPrunerRowsUnproven
@@ -230,6 +229,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Rows of {{ $labels.table }} are old and nothing proves that they were relayed
-          description: The pruner keeps them for ever until somebody decides.
+          summary: Old rows of {{ $labels.table }} have no proof of delivery
+          description: The pruner keeps them until an operator confirms that they were delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven

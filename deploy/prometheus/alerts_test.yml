@@ -70,7 +70,7 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations: &down
               summary: No outbox-relay can be scraped
-              description: Events wait in the outbox and PostgreSQL keeps WAL for the slot.
+              description: If no relay is running, events are delayed and the slot retains WAL.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydown
 
   - name: no relay was ever there
@@ -95,8 +95,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, slot: t }
             exp_annotations:
-              summary: Nothing relays slot t any more
-              description: A relay of this slot was there within the last 6 hours and is not scraped now.
+              summary: Slot t has no relay
+              description: This slot had a relay within the last 6 hours. If it exited with code 3, check for a lost slot.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygone
 
   - name: Kafka is away
@@ -115,7 +115,7 @@ tests:
           - exp_labels: { severity: critical, slot: s }
             exp_annotations:
               summary: No relay of slot s is ready
-              description: The relay runs and events do not flow; /readyz and the log tell why.
+              description: Events are not being delivered. /readyz and the log give the reason.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
       - { eval_time: 14m, alertname: OutboxRelayLate }
       - eval_time: 20m
@@ -124,15 +124,15 @@ tests:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
               summary: Events of slot s are 10m 0s late
-              description: The oldest event that was read and not acknowledged is that old.
+              description: This is the age of the oldest event that Kafka has not acknowledged.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaylate
       - eval_time: 25m
         alertname: OutboxRelayPublishFailing
         exp_alerts:
           - exp_labels: { severity: warning, slot: s, reason: NOT_LEADER_OR_FOLLOWER }
             exp_annotations:
-              summary: Kafka does not acknowledge batches of slot s (NOT_LEADER_OR_FOLLOWER)
-              description: The relay sends them again, in order, until they are acknowledged.
+              summary: Produce requests are failing for slot s (NOT_LEADER_OR_FOLLOWER)
+              description: The relay retries in order until Kafka acknowledges them.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaypublishfailing
 
   - name: a relay that ends with an exit code again and again
@@ -145,8 +145,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: outbox-relay, instance: a }
             exp_annotations:
-              summary: outbox-relay on a starts again and again
-              description: It was started 4 times within 15 minutes; its exit code says whether a restart can help.
+              summary: outbox-relay on a keeps restarting
+              description: It restarted 4 times in 15 minutes. Its exit code says whether a restart can help.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayrestarting
 
   - name: the slot is invalidated, and the relay ends soon after
@@ -161,7 +161,7 @@ tests:
           - exp_labels: { severity: critical, slot: s, state: lost }
             exp_annotations:
               summary: Slot s is lost
-              description: &lost Events committed since the slot's last position are not in Kafka and will not come by themselves.
+              description: &lost Events committed since the slot's last confirmed position are not in Kafka until recovery completes.
               runbook_url: &lost_page https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
           - exp_labels: { severity: critical, slot: t, state: missing }
             exp_annotations: { summary: Slot t is missing, description: *lost, runbook_url: *lost_page }
@@ -180,16 +180,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, slot: limited }
             exp_annotations:
-              summary: Slot limited will be lost after 512MiB more WAL
-              description: max_slot_wal_keep_size is nearly reached. When it is, PostgreSQL drops the WAL that the relay still needs.
+              summary: Slot limited will be invalidated after 512MiB more WAL
+              description: max_slot_wal_keep_size is nearly reached. PostgreSQL will then remove WAL that the relay still needs.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
       - eval_time: 15m
         alertname: OutboxRelayWALRetained
         exp_alerts:
           - exp_labels: { severity: warning, slot: unlimited }
             exp_annotations:
-              summary: PostgreSQL keeps 6GiB of WAL for slot unlimited
-              description: Without max_slot_wal_keep_size this goes on until the disk is full.
+              summary: PostgreSQL retains 6GiB of WAL for slot unlimited
+              description: Without max_slot_wal_keep_size, the WAL grows until the disk is full.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaywalretained
       - { eval_time: 10m, alertname: OutboxRelayBehind }
       - eval_time: 20m
@@ -198,7 +198,7 @@ tests:
           - exp_labels: { severity: warning, slot: unlimited }
             exp_annotations:
               summary: Slot unlimited is 2GiB of WAL behind
-              description: The relay has been that far behind the server's writing for 15 minutes.
+              description: Replication lag has exceeded 1 GiB for 15 minutes.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaybehind
 
   - name: an event that no broker takes
@@ -214,7 +214,7 @@ tests:
           - exp_labels: { severity: warning, slot: s, reason: MESSAGE_TOO_LARGE }
             exp_annotations:
               summary: Events of slot s go to the dead-letter topic (MESSAGE_TOO_LARGE)
-              description: They can never be sent where they belong; later events of the same key go on without them.
+              description: Consumers do not receive these events. Later events of the same key are still delivered.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
   - name: the connection to PostgreSQL breaks every minute
@@ -227,8 +227,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, slot: s, reason: network }
             exp_annotations:
-              summary: The relay of slot s keeps losing PostgreSQL (network)
-              description: It lost the replication session 15 times within 15 minutes.
+              summary: The relay of slot s keeps reconnecting to PostgreSQL (network)
+              description: The connection failed 15 times in 15 minutes.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayreconnecting
 
   - name: the catalog cannot be read
@@ -243,8 +243,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: Slot s cannot be looked up in the catalog
-              description: The series about the slot and its WAL are missing, so the alerts about them are blind.
+              summary: The state of slot s cannot be queried
+              description: The slot and WAL metrics are missing, so their alerts cannot fire.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunobserved
 
   - name: a slot was made at the start, and an hour passes
@@ -258,8 +258,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: outbox-relay, instance: a, slot: s }
             exp_annotations:
-              summary: The relay on a has made slot s
-              description: Expected at the first start. Otherwise, events committed while there was no slot were not relayed.
+              summary: The relay on a created slot s
+              description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
       - { eval_time: 70m, alertname: OutboxRelaySlotCreated }
 
@@ -273,8 +273,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: Rows of the outbox of slot s are being updated
-              description: The outbox is insert-only. UPDATEs are counted and not relayed.
+              summary: Outbox rows of slot s are being updated
+              description: The outbox is insert-only. UPDATEs are counted but not delivered.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayupdatesignored
       - { eval_time: 40m, alertname: OutboxRelayUpdatesIgnored }
 
@@ -288,8 +288,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: Slot s holds vacuum of the catalogs back by 150M transactions
-              description: At two billion PostgreSQL stops accepting writes.
+              summary: The catalog_xmin of slot s is 150M transactions old
+              description: Near two billion, PostgreSQL rejects writes to prevent transaction ID wraparound.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayvacuumheld
 
   - name: a table that is polled, and one that is not
@@ -307,32 +307,32 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: 200k events wait in the outbox of s
-              description: The relay polls the table and has been that far behind for 15 minutes.
+              summary: 200k events are waiting in the outbox of s
+              description: The polling backlog has exceeded 100,000 events for 15 minutes.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaytablebehind
       - eval_time: 30m
         alertname: OutboxRelayGapsOpen
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: 2k positions of the outbox of s are still open
-              description: A transaction that has written an event stays open while others roll back. Its events come late, and each look at the table costs more.
+              summary: 2k position gaps in the outbox of s are still open
+              description: A long transaction may still fill them. Its events are delayed, and polling costs more.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygapsopen
       - eval_time: 30m
         alertname: OutboxRelayLeaseTakeovers
         exp_alerts:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
-              summary: Relays take the lease of s from each other
-              description: Each time a relay was killed, frozen or cut off from PostgreSQL for longer than lease.duration.
+              summary: The lease of s keeps expiring
+              description: Each time, the leader was down, frozen or disconnected from PostgreSQL for longer than lease.duration.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayleasetakeovers
       - eval_time: 30m
         alertname: OutboxRelayEventsVanish
         exp_alerts:
           - exp_labels: { severity: critical, slot: s }
             exp_annotations:
-              summary: Transactions of s take positions in the outbox and leave no event
-              description: If the application deletes its events in the transaction that writes them, none of them is ever relayed.
+              summary: Outbox rows of s disappear before they are polled
+              description: Polling cannot deliver rows that the application or a cleanup job has already deleted.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayeventsvanish
 
   - name: a pruner that has its troubles with one table, and none with another
@@ -360,8 +360,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, reason: slot }
             exp_annotations:
-              summary: Passes of the pruner fail (slot)
-              description: More than three passes failed in 30 minutes. Only rows that are proven to be relayed were deleted.
+              summary: Pruner passes are failing (slot)
+              description: More than three passes failed in 30 minutes. Only rows with proof of delivery were deleted.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
       - { eval_time: 5h, alertname: OutboxPrunerRowsUnproven }
       - eval_time: 370m
@@ -369,6 +369,6 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, table: public.outbox }
             exp_annotations:
-              summary: Rows of public.outbox are old and nothing proves that they were relayed
-              description: The pruner keeps them for ever until somebody decides.
+              summary: Old rows of public.outbox have no proof of delivery
+              description: The pruner keeps them until an operator confirms that they were delivered.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven

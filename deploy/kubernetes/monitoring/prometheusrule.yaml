@@ -16,7 +16,7 @@ spec:
             severity: critical
           annotations:
             summary: No outbox-relay can be scraped
-            description: Events wait in the outbox and PostgreSQL keeps WAL for the slot.
+            description: If no relay is running, events are delayed and the slot retains WAL.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydown
 
         - alert: OutboxRelayGone
@@ -25,8 +25,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Nothing relays slot {{ $labels.slot }} any more
-            description: A relay of this slot was there within the last 6 hours and is not scraped now.
+            summary: Slot {{ $labels.slot }} has no relay
+            description: This slot had a relay within the last 6 hours. If it exited with code 3, check for a lost slot.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygone
 
         - alert: OutboxRelayNotReady
@@ -36,7 +36,7 @@ spec:
             severity: critical
           annotations:
             summary: No relay of slot {{ $labels.slot }} is ready
-            description: The relay runs and events do not flow; /readyz and the log tell why.
+            description: Events are not being delivered. /readyz and the log give the reason.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
 
         - alert: OutboxRelayRestarting
@@ -44,8 +44,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: outbox-relay on {{ $labels.instance }} starts again and again
-            description: It was started {{ $value }} times within 15 minutes; its exit code says whether a restart can help.
+            summary: outbox-relay on {{ $labels.instance }} keeps restarting
+            description: It restarted {{ $value }} times in 15 minutes. Its exit code says whether a restart can help.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayrestarting
 
         - alert: OutboxRelaySlotLost
@@ -56,7 +56,7 @@ spec:
             severity: critical
           annotations:
             summary: Slot {{ $labels.slot }} is {{ $labels.state }}
-            description: Events committed since the slot's last position are not in Kafka and will not come by themselves.
+            description: Events committed since the slot's last confirmed position are not in Kafka until recovery completes.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
 
         - alert: OutboxRelaySlotInDanger
@@ -65,8 +65,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Slot {{ $labels.slot }} will be lost after {{ $value | humanize1024 }}B more WAL
-            description: max_slot_wal_keep_size is nearly reached. When it is, PostgreSQL drops the WAL that the relay still needs.
+            summary: Slot {{ $labels.slot }} will be invalidated after {{ $value | humanize1024 }}B more WAL
+            description: max_slot_wal_keep_size is nearly reached. PostgreSQL will then remove WAL that the relay still needs.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
 
         - alert: OutboxRelayWALRetained
@@ -75,8 +75,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: PostgreSQL keeps {{ $value | humanize1024 }}B of WAL for slot {{ $labels.slot }}
-            description: Without max_slot_wal_keep_size this goes on until the disk is full.
+            summary: PostgreSQL retains {{ $value | humanize1024 }}B of WAL for slot {{ $labels.slot }}
+            description: Without max_slot_wal_keep_size, the WAL grows until the disk is full.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaywalretained
 
         - alert: OutboxRelayLate
@@ -86,7 +86,7 @@ spec:
             severity: warning
           annotations:
             summary: Events of slot {{ $labels.slot }} are {{ $value | humanizeDuration }} late
-            description: The oldest event that was read and not acknowledged is that old.
+            description: This is the age of the oldest event that Kafka has not acknowledged.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaylate
 
         - alert: OutboxRelayBehind
@@ -96,7 +96,7 @@ spec:
             severity: warning
           annotations:
             summary: Slot {{ $labels.slot }} is {{ $value | humanize1024 }}B of WAL behind
-            description: The relay has been that far behind the server's writing for 15 minutes.
+            description: Replication lag has exceeded 1 GiB for 15 minutes.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaybehind
 
         - alert: OutboxRelayPublishFailing
@@ -105,8 +105,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Kafka does not acknowledge batches of slot {{ $labels.slot }} ({{ $labels.reason }})
-            description: The relay sends them again, in order, until they are acknowledged.
+            summary: Produce requests are failing for slot {{ $labels.slot }} ({{ $labels.reason }})
+            description: The relay retries in order until Kafka acknowledges them.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaypublishfailing
 
         - alert: OutboxRelayDeadLetters
@@ -115,7 +115,7 @@ spec:
             severity: warning
           annotations:
             summary: Events of slot {{ $labels.slot }} go to the dead-letter topic ({{ $labels.reason }})
-            description: They can never be sent where they belong; later events of the same key go on without them.
+            description: Consumers do not receive these events. Later events of the same key are still delivered.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
         - alert: OutboxRelayReconnecting
@@ -123,8 +123,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The relay of slot {{ $labels.slot }} keeps losing PostgreSQL ({{ $labels.reason }})
-            description: It lost the replication session {{ $value | printf "%.0f" }} times within 15 minutes.
+            summary: The relay of slot {{ $labels.slot }} keeps reconnecting to PostgreSQL ({{ $labels.reason }})
+            description: The connection failed {{ $value | printf "%.0f" }} times in 15 minutes.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayreconnecting
 
         - alert: OutboxRelaySlotUnobserved
@@ -133,8 +133,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Slot {{ $labels.slot }} cannot be looked up in the catalog
-            description: The series about the slot and its WAL are missing, so the alerts about them are blind.
+            summary: The state of slot {{ $labels.slot }} cannot be queried
+            description: The slot and WAL metrics are missing, so their alerts cannot fire.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunobserved
 
         - alert: OutboxRelaySlotCreated
@@ -144,8 +144,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The relay on {{ $labels.instance }} has made slot {{ $labels.slot }}
-            description: Expected at the first start. Otherwise, events committed while there was no slot were not relayed.
+            summary: The relay on {{ $labels.instance }} created slot {{ $labels.slot }}
+            description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
         - alert: OutboxRelayUpdatesIgnored
@@ -153,8 +153,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Rows of the outbox of slot {{ $labels.slot }} are being updated
-            description: The outbox is insert-only. UPDATEs are counted and not relayed.
+            summary: Outbox rows of slot {{ $labels.slot }} are being updated
+            description: The outbox is insert-only. UPDATEs are counted but not delivered.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayupdatesignored
 
         - alert: OutboxRelayVacuumHeld
@@ -163,8 +163,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Slot {{ $labels.slot }} holds vacuum of the catalogs back by {{ $value | humanize }} transactions
-            description: At two billion PostgreSQL stops accepting writes.
+            summary: The catalog_xmin of slot {{ $labels.slot }} is {{ $value | humanize }} transactions old
+            description: Near two billion, PostgreSQL rejects writes to prevent transaction ID wraparound.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayvacuumheld
 
         - alert: OutboxRelayTableBehind
@@ -173,8 +173,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $value | humanize }} events wait in the outbox of {{ $labels.slot }}'
-            description: The relay polls the table and has been that far behind for 15 minutes.
+            summary: '{{ $value | humanize }} events are waiting in the outbox of {{ $labels.slot }}'
+            description: The polling backlog has exceeded 100,000 events for 15 minutes.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaytablebehind
 
         - alert: OutboxRelayGapsOpen
@@ -183,8 +183,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $value | humanize }} positions of the outbox of {{ $labels.slot }} are still open'
-            description: A transaction that has written an event stays open while others roll back. Its events come late, and each look at the table costs more.
+            summary: '{{ $value | humanize }} position gaps in the outbox of {{ $labels.slot }} are still open'
+            description: A long transaction may still fill them. Its events are delayed, and polling costs more.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygapsopen
 
         - alert: OutboxRelayLeaseTakeovers
@@ -192,8 +192,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Relays take the lease of {{ $labels.slot }} from each other
-            description: Each time a relay was killed, frozen or cut off from PostgreSQL for longer than lease.duration.
+            summary: The lease of {{ $labels.slot }} keeps expiring
+            description: Each time, the leader was down, frozen or disconnected from PostgreSQL for longer than lease.duration.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayleasetakeovers
 
         - alert: OutboxRelayEventsVanish
@@ -201,8 +201,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Transactions of {{ $labels.slot }} take positions in the outbox and leave no event
-            description: If the application deletes its events in the transaction that writes them, none of them is ever relayed.
+            summary: Outbox rows of {{ $labels.slot }} disappear before they are polled
+            description: Polling cannot deliver rows that the application or a cleanup job has already deleted.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayeventsvanish
 
     - name: outbox-pruner
@@ -222,8 +222,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Passes of the pruner fail ({{ $labels.reason }})
-            description: More than three passes failed in 30 minutes. Only rows that are proven to be relayed were deleted.
+            summary: Pruner passes are failing ({{ $labels.reason }})
+            description: More than three passes failed in 30 minutes. Only rows with proof of delivery were deleted.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
 
         - alert: OutboxPrunerRowsUnproven
@@ -232,6 +232,6 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Rows of {{ $labels.table }} are old and nothing proves that they were relayed
-            description: The pruner keeps them for ever until somebody decides.
+            summary: Old rows of {{ $labels.table }} have no proof of delivery
+            description: The pruner keeps them until an operator confirms that they were delivered.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven
