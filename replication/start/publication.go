@@ -26,13 +26,15 @@ type Publication struct {
 	Owned   bool // by the relay's role
 	Comment string
 	Age     int64 // in transactions, since it was made or altered; a table or comment does not count
+
+	needsIdentity bool // it publishes updates or deletes
 }
 
 func (f *Facts) readPublication(ctx context.Context, conn *pgx.Conn, cfg *Config) error {
 	var p Publication
-	err := conn.QueryRow(ctx, `SELECT pubinsert, pubviaroot, pg_has_role(pubowner, 'USAGE'), coalesce(obj_description(oid, 'pg_publication'), ''), age(xmin)
+	err := conn.QueryRow(ctx, `SELECT pubinsert, pubviaroot, pg_has_role(pubowner, 'USAGE'), coalesce(obj_description(oid, 'pg_publication'), ''), age(xmin), pubupdate OR pubdelete
 		FROM pg_catalog.pg_publication WHERE pubname = $1`, cfg.Publication).
-		Scan(&p.Inserts, &p.ViaRoot, &p.Owned, &p.Comment, &p.Age)
+		Scan(&p.Inserts, &p.ViaRoot, &p.Owned, &p.Comment, &p.Age, &p.needsIdentity)
 	switch {
 	case err == nil:
 		f.Publication = &p

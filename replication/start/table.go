@@ -122,8 +122,7 @@ func (f *Facts) readRights(ctx context.Context, conn *pgx.Conn, _ *Config) error
 		}
 		return nil
 	}, `SELECT c.oid, pg_has_role(c.relowner, 'USAGE'), has_schema_privilege(c.relnamespace, 'USAGE'), has_table_privilege(c.oid, 'SELECT'), c.relreplident::text,
-			c.relreplident = 'f' AND c.relkind = 'r' OR EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid
-				AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident AND c.relkind = 'r' ELSE false END),
+			`+hasIdentitySQL+`,
 			c.relispartition AND EXISTS (SELECT FROM pg_catalog.pg_partition_ancestors(c.oid) a WHERE a <> c.oid AND a = ANY ($2::oid[]))
 		FROM pg_catalog.pg_class c WHERE c.oid = ANY ($1)`, all, chosen)
 	f.Tables = slices.DeleteFunc(f.Tables, func(t Table) bool { return t.Whole == nil })
@@ -294,10 +293,10 @@ func (j *judge) unfit(t *Table) error {
 		return configured("publication_shape", fmt.Errorf("%s is partitioned, and publication %q sends its rows under the names of the partitions; "+
 			"to relay only some partitions, name those in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
 	case !t.Published && t.Partition && p.ViaRoot:
-		return configured("publication_shape", fmt.Errorf("publication %q does not carry partition %s under its own name; name the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry partition %s under its own name; name the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
 			alter+"SET TABLE "+t.quoted())
 	case !t.Published:
-		return configured("publication_shape", fmt.Errorf("publication %q does not carry %s, and rows inserted before it does are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.quoted())
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry %s, and rows inserted before it does are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.quoted())
 	case t.Filter != "":
 		return configured("publication_shape", fmt.Errorf("publication %q hides rows of %s: it has the filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
 	}
