@@ -16,6 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 )
 
 // Config is what a session needs to know. Durations of zero take the defaults
@@ -27,8 +29,7 @@ type Config struct {
 	// ApplicationName shows in pg_stat_activity and pg_stat_replication, and names
 	// the holder of a slot to a relay that waits for it.
 	ApplicationName string
-	// Pooled lets connections lead through a pooler, which passes no settings on: Dial
-	// then pins none, and its caller does in each transaction.
+	// Pooled has no effect: Dial detects a pooler by itself.
 	Pooled bool
 
 	Slot        string // slot.name: [a-z0-9_]{1,63}
@@ -79,11 +80,7 @@ func (c *Config) connConfig() (*pgx.ConnConfig, error) {
 		return nil, err
 	}
 	config := parsed.Copy()
-	for name, value := range sessionParameters {
-		if !c.Pooled || name == "client_encoding" { // which poolers do pass on
-			config.RuntimeParams[name] = value
-		}
-	}
+	config.RuntimeParams["client_encoding"] = "UTF8" // poolers track this one for each client
 	config.RuntimeParams["application_name"] = c.ApplicationName
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	config.MaxProtocolMessageBodyLen = maxMessage
@@ -107,7 +104,8 @@ func onlyPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	return &Problem{Transient, "standby", errors.New("it is a standby, and the slot that counts is the primary's; to read the WAL from a standby on purpose, put target_session_attrs=standby into the connection string")}
 }
 
-// Dial opens an ordinary connection, with the settings that the relay pins.
+// Dial opens an ordinary connection and pins its session settings. Behind a proxy it leaves
+// the session, which may be shared, unchanged: the caller uses PinSQL in each transaction.
 func (c *Config) Dial(ctx context.Context) (*pgx.Conn, error) {
 	config, err := c.connConfig()
 	if err != nil {
@@ -117,14 +115,20 @@ func (c *Config) Dial(ctx context.Context) (*pgx.Conn, error) {
 	if err != nil {
 		return nil, connectError(config, err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
+	defer cancel()
+	if err := pgsession.PinIfDirect(ctx, conn.PgConn()); err != nil {
+		CloseSQL(conn) //nolint:errcheck // the first error is the cause
+		return nil, connectError(config, err)
+	}
 	return conn, nil
 }
 
 // connectReplication opens the replication connection over a wire.
-func (c *Config) connectReplication(ctx context.Context) (*pgconn.PgConn, *wire, error) {
-	config, err := c.connConfig()
+func (l *Link) connectReplication(ctx context.Context) error {
+	config, err := l.cfg.connConfig()
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	config.RuntimeParams["replication"] = "database"
 	var w *wire
@@ -140,9 +144,21 @@ func (c *Config) connectReplication(ctx context.Context) (*pgconn.PgConn, *wire,
 	config.BuildFrontend = func(in io.Reader, out io.Writer) *pgproto3.Frontend { return w.feed.frontend(in, out) }
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
 	if err != nil {
-		return nil, nil, connectError(config, err)
+		return connectError(config, err)
 	}
-	return conn, w, nil
+	l.conn, l.wire = conn, w
+
+	// A pooler connects to the server only now, so login errors can still occur.
+	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
+	defer cancel()
+	if err = pgsession.Pin(ctx, conn); err == nil {
+		l.pid, err = pgsession.BackendPID(ctx, conn)
+	}
+	if err != nil {
+		l.Close()
+		return connectError(config, err)
+	}
+	return nil
 }
 
 // connectError says what was tried, without a password, and what the operator can do.
@@ -154,7 +170,8 @@ func connectError(config *pgx.ConnConfig, err error) error {
 			Then: "start again (on managed services: grant its replication role instead)"}
 	}
 	if isPooler(err) {
-		return configuration("pooler", fmt.Errorf("%w; a connection pooler is in the way: connect to the server itself, because a pooler passes neither replication nor the session's settings on", err))
+		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
+			"upgrade it, connect to PostgreSQL directly or use -mode polling. Remove any other rejected parameter from the connection string", err))
 	}
 	err = fmt.Errorf("%w%s", err, hint)
 	if Reason(err) == "undefined_object" { // a parameter that the server does not know

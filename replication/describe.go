@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -95,6 +96,11 @@ type Attribute struct {
 
 // EachColumn looks up the columns of tables, in their order.
 func EachColumn(ctx context.Context, conn *pgx.Conn, tables []uint32, do func(Attribute)) error {
+	// The text of a default depends on the session settings.
+	return pgsession.Ensure(ctx, conn, func() error { return queryColumns(ctx, conn, tables, do) })
+}
+
+func queryColumns(ctx context.Context, conn *pgx.Conn, tables []uint32, do func(Attribute)) error {
 	var a Attribute
 	return EachRow(ctx, conn, []any{&a.Table, &a.Name, &a.TypeOID, &a.TypeMod, &a.TypeName, &a.NotNull, &a.Generated, &a.expression, &a.Primary}, func() error {
 		a.Default = schema.DefaultText(&a.Column, a.expression)

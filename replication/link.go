@@ -18,21 +18,21 @@ type Link struct {
 	cfg  Config
 	conn *pgconn.PgConn
 	wire *wire
+	pid  int32
 }
 
 // Connect opens a Link.
 func Connect(ctx context.Context, cfg *Config) (*Link, error) {
 	l := &Link{cfg: *cfg}
 	l.cfg.setDefaults()
-	var err error
-	if l.conn, l.wire, err = l.cfg.connectReplication(ctx); err != nil {
+	if err := l.connectReplication(ctx); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
-// PID is the server's process.
-func (l *Link) PID() int32 { return int32(l.conn.PID()) }
+// PID is the walsender's process id, also behind a proxy.
+func (l *Link) PID() int32 { return l.pid }
 
 // Identify returns the history that the server is on, without a position.
 func (l *Link) Identify(ctx context.Context) (Position, error) {

@@ -11,38 +11,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// sessionParameters pin what would otherwise depend on the server, the database
-// or the role: the text of each type, and timeouts that would cut the stream.
-var sessionParameters = map[string]string{
-	"client_encoding":                     "UTF8",
-	"datestyle":                           "ISO, MDY",
-	"timezone":                            "UTC",
-	"bytea_output":                        "hex",
-	"intervalstyle":                       "postgres",
-	"extra_float_digits":                  "3",
-	"lc_monetary":                         "C",
-	"statement_timeout":                   "0",
-	"lock_timeout":                        "0",
-	"idle_in_transaction_session_timeout": "0",
-	"idle_session_timeout":                "0",
-}
-
-// PinSQL is a statement that pins the same and more settings for a transaction alone, which a
-// pooler passes on. It leaves out those that the server does not know.
-func PinSQL(more map[string]string) string {
-	var pairs []string
-	for _, settings := range []map[string]string{sessionParameters, more} {
-		for name, value := range settings {
-			if name != "client_encoding" {
-				pairs = append(pairs, fmt.Sprintf("(%s, %s)", Literal(name), Literal(value)))
-			}
-		}
-	}
-	return "SELECT set_config(name, value, true) FROM (VALUES " + strings.Join(pairs, ", ") + ") pinned(name, value) WHERE current_setting(name, true) IS NOT NULL"
-}
+// PinSQL returns a statement that pins the relay's session settings, and more, for the
+// current transaction. It works through a pooler and skips settings unknown to the server.
+func PinSQL(more map[string]string) string { return pgsession.LocalSQL(more) }
 
 // EachRow runs a query and calls do for each row that was scanned into dst.
 func EachRow(ctx context.Context, conn *pgx.Conn, dst []any, do func() error, sql string, args ...any) error {
@@ -65,13 +40,12 @@ func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "'
 // are stored: no parallel workers, and no scan that joins another in its middle. Row security
 // would hide rows, so it is an error instead.
 func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
-	sql := []string{"BEGIN TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"}
+	sql := []string{"BEGIN TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY", "SET LOCAL statement_timeout = 0"}
 	if exported != "" {
 		sql = append(sql, "SET TRANSACTION SNAPSHOT "+Literal(exported))
 	}
 	sql = append(sql, PinSQL(map[string]string{
 		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
-		"transaction_timeout": "0", // which came with 17
 	}))
 	if _, err := conn.PgConn().Exec(ctx, strings.Join(sql, "; ")).ReadAll(); err != nil {
 		return fmt.Errorf("begin to read: %w", err)

@@ -33,12 +33,10 @@ func (r *rereader) Insert(_ *schema.Relation, values []schema.Datum) error {
 // none is given at the connect, for the sake of poolers.
 func TestReadAgainAsEverBefore(t *testing.T) {
 	t.Parallel()
-	db := pgtest.NewDB(t)
+	db := pgtest.CreateDB(t, pgtest.SharedSince(t, 17))
 	db.Exec(t, `CREATE TABLE outbox (id int PRIMARY KEY, payload date DEFAULT '2026-01-02'); INSERT INTO outbox VALUES (1), (2)`)
 	db.Exec(t, `ALTER DATABASE `+db.Name+` SET datestyle = 'German'; ALTER DATABASE `+db.Name+` SET statement_timeout = '2s'`)
-	if scan[int](t, db, `SELECT current_setting('server_version_num')::int`) >= 170000 {
-		db.Exec(t, `ALTER DATABASE `+db.Name+` SET transaction_timeout = '2s'`)
-	}
+	db.Exec(t, `ALTER DATABASE `+db.Name+` SET transaction_timeout = '2s'`)
 	cfg := config(t, db)
 	cfg.Selection.Where = "id = 1 AND pg_sleep(3) IS NOT NULL"
 	s, err := start.Again(within(t), cfg)

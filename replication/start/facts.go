@@ -218,11 +218,11 @@ func (f *Facts) readSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) erro
 		return fmt.Errorf("look up replication slot %q: %w", cfg.Slot, err)
 	}
 	var end string
-	err = conn.QueryRow(ctx, `SELECT `+serverEnd+`, coalesce(max(l.pid), 0), coalesce(max(a.application_name), ''), coalesce(bool_or(l.pid = pg_backend_pid()), false)
+	err = conn.QueryRow(ctx, `SELECT `+serverEnd+`, coalesce(max(l.pid), 0), coalesce(max(a.application_name), '')
 		FROM pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid
 		WHERE l.locktype = 'advisory' AND l.objsubid = 1 AND l.granted
 			AND l.database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())
-			AND (l.classid::int8 << 32) | l.objid::int8 = `+lockKey, cfg.Slot).Scan(&end, &f.Lock.PID, &f.Lock.Application, &f.LockMine)
+			AND (l.classid::int8 << 32) | l.objid::int8 = `+lockKey, cfg.Slot).Scan(&end, &f.Lock.PID, &f.Lock.Application)
 	if err == nil {
 		f.End, err = pglogrepl.ParseLSN(end)
 	}

@@ -33,7 +33,6 @@ func (s *Snapshot) LSN() pglogrepl.LSN { return s.lsn }
 // a relay that streams: it takes no slot, leaves no trace, and passes poolers. The caller must
 // Close the Snapshot.
 func Again(ctx context.Context, cfg Config) (*Snapshot, error) {
-	cfg.Pooled = true
 	conn, err := cfg.Dial(ctx)
 	if err != nil {
 		return nil, err

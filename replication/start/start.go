@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -172,6 +173,7 @@ func (s *Session) read(ctx context.Context) (*Facts, error) {
 	f.Refused, f.History = s.refused, s.history
 	if s.link != nil {
 		f.Self = s.link.PID()
+		f.LockMine = f.Lock.PID == f.Self
 	}
 	s.Facts = f
 	return f, nil
@@ -193,7 +195,7 @@ func (s *Session) Close() {
 func (s *Session) run(ctx context.Context) error {
 	var last Step
 	var failure error
-	for wait := takeoverFirst; ; {
+	for attempt := 1; ; {
 		f, err := s.read(ctx)
 		if err != nil {
 			return errors.Join(failure, err)
@@ -213,10 +215,10 @@ func (s *Session) run(ctx context.Context) error {
 		case d.Step == last && failure != nil:
 			return failure
 		case d.Step == last: // somebody was faster, and has let go again
-			if err := pause(ctx, wait); err != nil {
+			if err := takeoverBackoff.Wait(ctx, attempt); err != nil {
 				return err
 			}
-			wait = min(2*wait, takeoverPoll)
+			attempt++
 		}
 		done, err := s.do(ctx, d.Step, f)
 		if done {
@@ -235,12 +237,14 @@ const (
 	takeoverFirst = 20 * time.Millisecond
 )
 
+var takeoverBackoff = backoff.Policy{Initial: takeoverFirst, Max: takeoverPoll}
+
 // await waits until the holder has let go. It asks the catalog: a START_REPLICATION that is
 // refused would be an error in the server's log, each time.
 func (s *Session) await(ctx context.Context, h Holder) error {
-	for wait := takeoverFirst; ; wait = min(2*wait, takeoverPoll) {
+	for attempt := 1; ; attempt++ {
 		s.report.WaitingForSlot(s.cfg.Slot, h.PID, h.Application)
-		if err := pause(ctx, wait); err != nil {
+		if err := takeoverBackoff.Wait(ctx, attempt); err != nil {
 			return err
 		}
 		ask, cancel := context.WithTimeout(ctx, readTimeout)
@@ -254,16 +258,6 @@ func (s *Session) await(ctx context.Context, h Holder) error {
 		if !held {
 			return nil
 		}
-	}
-}
-
-// pause waits for d, or returns why ctx is done.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
 }
 
@@ -281,7 +275,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case MakeFailover:
 		return false, s.makeFailover(ctx)
 	case TakeLock:
-		return false, s.exec(ctx, "lock the slot for a snapshot", `SELECT pg_catalog.pg_try_advisory_lock(`+lockKey+`)`, s.cfg.Slot)
+		return false, s.snapshotLock(ctx, tryLock)
 	case DropSlots:
 		return false, errors.Join(dropSlot(ctx, s.sql, s.cfg.Slot), dropSlot(ctx, s.sql, MarkerName(s.cfg.Slot)))
 	case MakeMarker:
@@ -316,6 +310,11 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 		from.Confirmed = last.Last.EndLSN
 	}
 	from.Last = last.Last
+	if f.LockMine {
+		if err := s.snapshotLock(ctx, unlock); err != nil {
+			return true, err
+		}
+	}
 	if err := s.link.Start(ctx, from.Confirmed); err != nil {
 		s.relink(ctx) // a failed START leaves the connection in an unclear state
 		if replication.Reason(err) == "slot_active" {
@@ -337,11 +336,8 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 		s.report.SlotMoved(s.cfg.Slot, last.Confirmed, at)
 	}
 	from.Confirmed = max(from.Confirmed, at)
-	if f.LockMine {
-		err = s.exec(ctx, "unlock the slot", `SELECT pg_catalog.pg_advisory_unlock(`+lockKey+`)`, s.cfg.Slot)
-	}
 	s.Stream = s.link.Stream(s.sql, from, time.Duration(f.number("wal_sender_timeout"))*time.Millisecond, s.report.StandbyBehind)
-	return true, err
+	return true, nil
 }
 
 // prove looks for the last transaction that this process has confirmed. If the server has

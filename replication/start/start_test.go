@@ -14,6 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -393,8 +394,14 @@ func TestPublicationLetsTheApplicationUpdate(t *testing.T) {
 // makes an ordinary slot, as Debezium does, and says so.
 func TestFailoverSlots(t *testing.T) {
 	t.Parallel()
+	testFailoverSlots(t, pgtest.Shared(t))
+	testFailoverSlots(t, pgtest.SharedSince(t, 17))
+}
+
+func testFailoverSlots(t *testing.T, server *pgserver.Server) {
+	t.Helper()
 	for name, modes := range map[string][]start.SnapshotMode{"made": {start.NoData}, "altered": {"", start.NoData}, "by a snapshot": {start.Initial}} {
-		db := pgtest.NewDB(t)
+		db := pgtest.CreateDB(t, server)
 		db.Exec(t, outboxTable)
 		report := newEvents()
 		for _, mode := range modes {

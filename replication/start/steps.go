@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -36,27 +39,47 @@ func MarkerName(slot string) string {
 }
 
 // While a snapshot is taken nobody streams, so the slot itself keeps no second
-// relay away. An advisory lock does, held by the connection that reads the
-// snapshot. It is polled for: a session that waits for one holds back vacuum.
+// relay away. An advisory lock does, held by the replication connection, which
+// has its own backend even behind a transaction pooler.
+// It is polled for: a session that waits for one holds back vacuum.
 
 // lockKey is the lock's number, as SQL with the slot's name for $1.
 const lockKey = `pg_catalog.hashtextextended('outbox-relay snapshot ' || $1, 0)`
+
+// lockFunction is one of PostgreSQL's advisory lock functions.
+type lockFunction string
+
+const (
+	tryLock lockFunction = "pg_try_advisory_lock"
+	unlock  lockFunction = "pg_advisory_unlock"
+)
+
+// snapshotLock calls fn on the replication connection, which accepts no query parameters.
+func (s *Session) snapshotLock(ctx context.Context, fn lockFunction) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	key := strings.Replace(lockKey, "$1", replication.Literal(s.cfg.Slot), 1)
+	if err := s.link.Exec(ctx, fmt.Sprintf("SELECT pg_catalog.%s(%s)", fn, key)).Close(); err != nil {
+		return fmt.Errorf("%s for the snapshot of slot %q: %w", fn, s.cfg.Slot, err)
+	}
+	return nil
+}
 
 // exec runs one statement.
 func (s *Session) exec(ctx context.Context, what, sql string, args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if _, err := s.sql.Exec(ctx, sql, args...); err != nil {
+	if err := pgsession.Exec(ctx, s.sql, sql, args...); err != nil {
 		return fmt.Errorf("%s (%q): %w", what, s.cfg.Slot, err)
 	}
 	return nil
 }
 
-// makePublication makes it with its comment, in the one transaction of a simple query.
+// makePublication makes it with its comment, in one transaction.
 func (s *Session) makePublication(ctx context.Context, f *Facts) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	_, err := s.sql.PgConn().Exec(ctx, PublicationSQL(s.cfg, f)+"; "+commentSQL(s.cfg.Publication, commentNoSlot)).ReadAll()
+	err := pgsession.Exec(ctx, s.sql, PublicationSQL(s.cfg, f)+"; "+commentSQL(s.cfg.Publication, commentNoSlot))
 	if err != nil {
 		return fmt.Errorf("make publication %q: %w", s.cfg.Publication, err)
 	}
@@ -67,7 +90,7 @@ func (s *Session) makePublication(ctx context.Context, f *Facts) error {
 func dropSlot(ctx context.Context, conn *pgx.Conn, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if _, err := conn.Exec(ctx, `SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots WHERE slot_name = $1`, name); err != nil {
+	if err := pgsession.Exec(ctx, conn, `SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots WHERE slot_name = $1`, name); err != nil {
 		return fmt.Errorf("drop replication slot %q: %w", name, err)
 	}
 	return nil
@@ -202,7 +225,7 @@ func Advance(ctx context.Context, cfg *replication.Config, to pglogrepl.LSN) err
 	}
 	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
 	for {
-		_, err := conn.Exec(ctx, `SELECT pg_catalog.pg_replication_slot_advance(slot_name, $2::text::pg_lsn) FROM pg_catalog.pg_replication_slots
+		err := pgsession.Exec(ctx, conn, `SELECT pg_catalog.pg_replication_slot_advance(slot_name, $2::text::pg_lsn) FROM pg_catalog.pg_replication_slots
 			WHERE slot_name = $1 AND confirmed_flush_lsn < $2::text::pg_lsn`, cfg.Slot, to.String())
 		if err == nil {
 			return nil
@@ -210,7 +233,7 @@ func Advance(ctx context.Context, cfg *replication.Config, to pglogrepl.LSN) err
 		if replication.Reason(err) != "slot_active" {
 			return fmt.Errorf("confirm %s to slot %q: %w", to, cfg.Slot, err)
 		}
-		if waitErr := pause(ctx, 5*takeoverFirst); waitErr != nil {
+		if waitErr := backoff.Sleep(ctx, 5*takeoverFirst); waitErr != nil {
 			return errors.Join(fmt.Errorf("confirm %s to slot %q: %w", to, cfg.Slot, err), waitErr)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -66,7 +67,7 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, tell func(Sa
 		if sample.Err != nil || taken < firstSamples {
 			wait = min(interval, afterFailure)
 		}
-		if pause(ctx, wait) != nil {
+		if backoff.Sleep(ctx, wait) != nil {
 			return
 		}
 	}

@@ -36,13 +36,10 @@ func TestPublicationIsChanged(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			if pgtest.Shared(t).Major() < test.since {
-				t.Skipf("came with PostgreSQL %d", test.since)
-			}
 			if test.ddl == nil {
 				test.ddl = []string{outboxTable}
 			}
-			r := newRig(t, test.ddl...)
+			r := newRigOn(t, pgtest.SharedSince(t, test.since), test.ddl...)
 			p := r.stream(t)
 			r.insert(t, "r1")
 			r.records(t, "r1")

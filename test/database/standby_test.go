@@ -83,10 +83,7 @@ func TestPromotedStandbyWithoutTheSlot(t *testing.T) {
 // for a slot that can be read before.
 func TestFailoverSlot(t *testing.T) {
 	t.Parallel()
-	if pgtest.Shared(t).Major() < 17 {
-		t.Skip("failover slots came with PostgreSQL 17")
-	}
-	server := pgtest.New(t, pgserver.Config{})
+	server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 17)})
 	r := newRigOn(t, server, outboxTable)
 	r.stream(t, "-slot.failover").Stop(t)
 	execAt(t, server.DSN("postgres"), `SELECT pg_create_physical_replication_slot('standby', true)`)

@@ -230,10 +230,7 @@ func TestWaysOutOfASlot(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			if pgtest.Shared(t).Major() < test.since {
-				t.Skipf("came with PostgreSQL %d", test.since)
-			}
-			r := newRigOn(t, pgtest.New(t, pgserver.Config{Settings: map[string]string{"max_slot_wal_keep_size": "1MB"}}), outboxTable)
+			r := newRigOn(t, pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, test.since), Settings: map[string]string{"max_slot_wal_keep_size": "1MB"}}), outboxTable)
 			p := r.stream(t)
 			r.insert(t, "r1")
 			r.records(t, "r1")

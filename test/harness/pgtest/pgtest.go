@@ -33,7 +33,7 @@ type M = shared.M
 // WithShared wraps m so that the shared server is stopped after the tests:
 //
 //	func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
-func WithShared(m M) M { return one.StopAfter(m) }
+func WithShared(m M) M { return newest.StopAfter(one.StopAfter(m)) }
 
 // Shared returns the server that all tests of this program share; the first call starts it. Tests must not stop or
 // pause it: that is what New is for.

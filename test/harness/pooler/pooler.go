@@ -1,4 +1,4 @@
-// Package pooler puts a PgBouncer in transaction mode before a test's server.
+// Package pooler puts PgBouncer or another proxy in front of a test's server.
 package pooler
 
 import (
@@ -25,29 +25,34 @@ listen_addr = 127.0.0.1
 listen_port = %d
 unix_socket_dir =
 auth_type = any
-pool_mode = transaction
+pool_mode = %s
 default_pool_size = 20
 server_login_retry = 1
 log_connections = 0
 log_disconnections = 0
 `
 
-// Start starts a PgBouncer that ends with the test, and returns how to reach a database of the server through it.
+// Start starts a PgBouncer in transaction mode that ends with the test, and returns how to reach a database of the server through it.
 func Start(t testing.TB, server *pgserver.Server) (dsn func(database string) string) {
+	t.Helper()
+	return start(t, "pgbouncer", server, Transaction)
+}
+
+func start(t testing.TB, program string, server *pgserver.Server, mode Mode) (dsn func(database string) string) {
 	t.Helper()
 	ports, err := freeport.Pick(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "pgbouncer.ini")
-	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0]), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0], mode), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-q", file}
 	if os.Geteuid() == 0 {
 		args = []string{"-q", "-u", "nobody", file} // it refuses root
 	}
-	process, err := child.Start("pgbouncer", exec.Command("pgbouncer", args...))
+	process, err := child.Start("pgbouncer", exec.Command(program, args...))
 	if err != nil {
 		t.Fatalf("%v (Debian: apt install pgbouncer)", err)
 	}
@@ -64,6 +69,10 @@ func Start(t testing.TB, server *pgserver.Server) (dsn func(database string) str
 		}
 		return err
 	})
+	return dsnAt(address)
+}
+
+func dsnAt(address string) func(database string) string {
 	return func(database string) string {
 		return "postgres://postgres@" + address + "/" + database + "?sslmode=disable"
 	}

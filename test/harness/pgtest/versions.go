@@ -1,0 +1,40 @@
+package pgtest
+
+import (
+	"context"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/shared"
+)
+
+// NewestMajor is the newest supported version of PostgreSQL.
+const NewestMajor = 18
+
+var newest = shared.Server[*pgserver.Server, pgserver.Config]{
+	Name:    "newest PostgreSQL server",
+	Timeout: one.Timeout,
+	Start: func(ctx context.Context, config pgserver.Config) (*pgserver.Server, error) {
+		config.Major = NewestMajor
+		return pgserver.Start(ctx, config)
+	},
+}
+
+// MajorSince returns the version to test a feature on: the default one if it is at least
+// since, otherwise the newest. Tests use it instead of skipping on older servers.
+func MajorSince(t testing.TB, since int) int {
+	t.Helper()
+	if major := Shared(t).Major(); major >= since {
+		return major
+	}
+	return NewestMajor
+}
+
+// SharedSince returns a shared server of the version that MajorSince chooses.
+func SharedSince(t testing.TB, since int) *pgserver.Server {
+	t.Helper()
+	if server := Shared(t); server.Major() >= since {
+		return server
+	}
+	return newest.Get(t)
+}
