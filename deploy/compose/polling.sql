@@ -1,19 +1,28 @@
--- How far each relay is in the outbox tables that it polls. It is the whole truth about progress: without its row a
--- table is not relayed. The relay's role needs SELECT and UPDATE here.
+-- The progress of each relay in each outbox table. A table without a row here is not polled. The relay's role needs
+-- SELECT and UPDATE.
 CREATE TABLE IF NOT EXISTS "public"."outbox_relay" (
     name         text        NOT NULL,              -- slot.name of the relay
     outbox       regclass    NOT NULL,
-    mode         text        NOT NULL DEFAULT 'polling' CHECK (mode IN ('polling', 'replication')), -- who relays the table now
+    mode         text        NOT NULL DEFAULT 'polling' CHECK (mode IN ('polling', 'replication')), -- the current mode
     fresh        boolean     NOT NULL DEFAULT true, -- no relay has read the table yet
-    owner        text,                              -- the process that leads, until lease_until
-    version      bigint      NOT NULL DEFAULT 0,    -- rises with each change of the row
+    owner        text,                              -- the leader, until lease_until
+    version      bigint      NOT NULL DEFAULT 0,    -- incremented by each change
     lease_until  timestamptz NOT NULL DEFAULT '-infinity',
-    done         bigint      NOT NULL DEFAULT 0,    -- Kafka has every row up to this position, but for those in the gaps:
-    gap_lo       bigint[]    NOT NULL DEFAULT '{}', -- numbers whose transactions may still commit, from
-    gap_hi       bigint[]    NOT NULL DEFAULT '{}', -- to
-    filter_until pg_lsn,                            -- after a change of mode: what the WAL brings before it may be done already
+    done         bigint      NOT NULL DEFAULT 0,    -- rows up to this position are delivered, except for gaps and skipped
+    gap_lo       bigint[]    NOT NULL DEFAULT '{}', -- ranges of positions whose transactions may still commit: first
+    gap_hi       bigint[]    NOT NULL DEFAULT '{}', -- and last position
+    filter_until pg_lsn,                            -- commits before this LSN may have been delivered by polling
     PRIMARY KEY (name, outbox)
-) WITH (fillfactor = 20); -- the row changes several times a second: room to do so in its page
+) WITH (fillfactor = 20); -- leaves room for frequent HOT updates
+
+-- Columns that detect late rows and sequence resets across restarts, and that -slot.recover needs.
+ALTER TABLE "public"."outbox_relay"
+    ADD COLUMN IF NOT EXISTS start_position bigint,     -- delivery has been uninterrupted above this position
+    ADD COLUMN IF NOT EXISTS checkpoint_at timestamptz, -- when -slot.recover last recorded the progress
+    ADD COLUMN IF NOT EXISTS slot_seen pg_lsn,          -- the relay was streaming from its slot at this LSN
+    ADD COLUMN IF NOT EXISTS doubt text,                -- why a lost slot cannot be recovered
+    ADD COLUMN IF NOT EXISTS state jsonb,               -- identifies the last delivered row
+    ADD COLUMN IF NOT EXISTS skipped int8multirange;    -- unused positions, which are watched for late rows
 
 -- The outbox, as Debezium's Outbox Event Router documents it. A table that is there stays as it is.
 CREATE TABLE IF NOT EXISTS "public"."outbox" (

@@ -1,0 +1,88 @@
+package progress
+
+import "slices"
+
+// Cursor says which rows of a table have been read, or delivered: those up to Done that
+// are in neither Gaps nor Skipped.
+type Cursor struct {
+	Done int64
+	// Gaps are positions that an open transaction may hold.
+	Gaps Ranges
+	// Skipped are positions without a row that no open transaction holds. A row can still
+	// appear there if the application fetched its number in an earlier transaction.
+	Skipped Ranges
+	// Anchor identifies a row at or just below Done. It is nil if none is known.
+	Anchor *Anchor
+}
+
+// Covers reports whether the row at position has been read. Store.Delivered is the same
+// rule in SQL.
+func (c *Cursor) Covers(position int64) bool {
+	return position <= c.Done && !c.Gaps.Contains(position) && !c.Skipped.Contains(position)
+}
+
+// Clone returns an independent copy.
+func (c *Cursor) Clone() Cursor {
+	return Cursor{Done: c.Done, Gaps: slices.Clone(c.Gaps), Skipped: slices.Clone(c.Skipped), Anchor: c.Anchor}
+}
+
+// AddRow records the row at position. The positions that it jumps over become a gap.
+func (c *Cursor) AddRow(position int64) {
+	if position > c.Done {
+		c.Advance(position - 1)
+		c.Done = position
+		return
+	}
+	c.Gaps.Remove(position)
+	c.Skipped.Remove(position)
+}
+
+// Advance turns the positions above Done, up to last, into a gap.
+func (c *Cursor) Advance(last int64) {
+	if last > c.Done {
+		c.Gaps.Add(Range{c.Done + 1, last})
+		c.Done = last
+	}
+}
+
+// CloseGaps moves the gaps up to last into Skipped. If Skipped then has more than limit
+// ranges, the oldest are forgotten, except for the first, which Vacate maintains.
+func (c *Cursor) CloseGaps(last int64, limit int) {
+	c.Skipped.Add(c.Gaps.Within(1, last)...)
+	c.Gaps.RemoveThrough(last)
+	if excess := len(c.Skipped) - limit; excess > 0 {
+		c.Skipped[excess] = c.Skipped[0]
+		c.Skipped = c.Skipped[excess:]
+	}
+}
+
+// Vacate records that the table has no row from position 1 to last, as after pruning. That
+// merges the skipped ranges there into one, and makes any row that appears there a new one.
+func (c *Cursor) Vacate(last int64) {
+	c.Skipped.Add(Range{1, min(last, c.Settled())})
+}
+
+// Vacated returns the position up to which the table is known to have been empty.
+func (c *Cursor) Vacated() int64 {
+	if len(c.Skipped) > 0 && c.Skipped[0].Lo == 1 {
+		return c.Skipped[0].Hi
+	}
+	return 0
+}
+
+// Settled returns the position up to which there is no gap.
+func (c *Cursor) Settled() int64 {
+	if len(c.Gaps) > 0 {
+		return c.Gaps[0].Lo - 1
+	}
+	return c.Done
+}
+
+// Rewind forgets everything above position.
+func (c *Cursor) Rewind(position int64) {
+	c.Done = min(c.Done, position)
+	c.Gaps, c.Skipped = c.Gaps.Within(1, c.Done), c.Skipped.Within(1, c.Done)
+	if c.Anchor != nil && c.Anchor.Position > c.Done {
+		c.Anchor = nil
+	}
+}

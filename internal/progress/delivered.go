@@ -1,0 +1,62 @@
+package progress
+
+import (
+	"fmt"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Expressions over a progress row p. The multiranges are sets of positions.
+const (
+	allPositionsSQL = `'{(,)}'::int8multirange`
+
+	// currentSQL is false while the slot alone records the relay's progress.
+	currentSQL = `(p.mode = 'polling' OR p.checkpoint_at IS NOT NULL)`
+
+	// deliveredSQL is the definition of "delivered". Cursor.Covers is the same rule in Go.
+	deliveredSQL = `(CASE WHEN p.halted THEN '{}' WHEN NOT ` + currentSQL + ` THEN ` + allPositionsSQL + `
+		ELSE int8multirange(int8range(NULL, p.done, '(]')) - coalesce(p.skipped, '{}')
+			- (SELECT coalesce(range_agg(int8range(lo, hi, '[]')), '{}') FROM unnest(p.gap_lo, p.gap_hi) gap(lo, hi)) END)`
+
+	belowAnchorSQL = `int8multirange(int8range(NULL, CASE WHEN p.checkpoint_at IS NOT NULL THEN (p.state #>> '{anchor,position}')::int8 END))`
+
+	promisedSQL = `CASE WHEN ` + currentSQL + ` AND p.start_position IS NOT NULL THEN int8multirange(int8range(p.start_position, NULL, '()')) END`
+
+	// The bounds of a range r, both included.
+	lowestSQL  = `coalesce(lower(r), -9223372036854775808)`
+	highestSQL = `coalesce(upper(r) - 1, 9223372036854775807)`
+)
+
+// Delivered returns an SQL condition on a row of an outbox table or one of its partitions:
+// the progress table does not list it as pending. In replication mode without -slot.recover
+// that holds for every row, because only the slot can tell.
+//
+// It trusts the stored positions. Call Verify before deleting rows by it.
+func (s Store) Delivered() string { return s.contains(deliveredSQL) }
+
+// Prunable is Delivered without the rows that -slot.recover needs: the anchor and above.
+func (s Store) Prunable() string { return s.contains(deliveredSQL + " * " + belowAnchorSQL) }
+
+// Promised returns an SQL condition on a row: it is above Row.Start. Delivered also holds for
+// the rows below, although they may predate the relay and never have been sent.
+func (s Store) Promised() string { return s.contains(promisedSQL) }
+
+// contains tests a row's position against a set. The sets of all tables are merged into one
+// multirange, keyed by table and position, so that PostgreSQL builds it once per statement
+// and tests each row by binary search.
+func (s Store) contains(setSQL string) string {
+	key := func(table, position string) string {
+		return fmt.Sprintf("%s::oid::int8 * 1e20 + %s", table, position)
+	}
+	return fmt.Sprintf(`(%s <@ (SELECT coalesce(range_agg(numrange(%s, %s, '[]')), '{}') FROM %s p, unnest(%s) r))`,
+		key("coalesce(pg_partition_root(tableoid), tableoid)", replication.Quote(s.Position)),
+		key("p.outbox", lowestSQL), key("p.outbox", highestSQL), s.rowsSQL(), setSQL)
+}
+
+// Undelivered returns an SQL expression: the table has a row that meets condition and is not
+// Delivered. It uses the index on the position. The table must have a progress row.
+func (s Store) Undelivered(tableSQL string, oid uint32, condition string) string {
+	return fmt.Sprintf(`EXISTS (SELECT FROM (SELECT %s AS lo, %s AS hi FROM %s p, unnest(%s - %s) r WHERE p.outbox = %d::oid) pending,
+		LATERAL (SELECT FROM %s WHERE %[8]s BETWEEN pending.lo AND pending.hi AND (%[9]s) ORDER BY %[8]s LIMIT 1) found)`,
+		lowestSQL, highestSQL, s.rowsSQL(), allPositionsSQL, deliveredSQL, oid, tableSQL, replication.Quote(s.Position), condition)
+}

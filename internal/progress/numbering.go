@@ -1,0 +1,164 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Reset describes a cursor that no longer fits the numbering of its table.
+type Reset struct {
+	Reason string
+	// Mixed means that rows of the old and the new numbering share positions, or soon will.
+	// Only an operator can resolve that; see Store.Repair.
+	Mixed bool
+	// Harmless means that only unused positions above the anchor were taken back.
+	Harmless bool
+	// Resume is the position to rewind to, unless the reset is Mixed.
+	Resume int64
+}
+
+// Verify returns why the relay's progress in a table cannot be trusted, or "" if it can.
+func (s Store) Verify(ctx context.Context, conn *pgx.Conn, oid uint32) (reason string, err error) {
+	rows, err := s.Load(ctx, conn)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(rows, func(r Row) bool { return r.OID == oid })
+	if i < 0 {
+		return fmt.Sprintf("%s has no row for this table and relay %s", s.Table, s.Relay), nil
+	}
+	if rows[i].Halted != "" {
+		return rows[i].Halted, nil
+	}
+	t, err := s.Describe(ctx, conn, oid)
+	if err != nil {
+		return "", err
+	}
+	_, reset, err := t.CheckRow(ctx, conn, &rows[i])
+	if reset == nil {
+		return "", err
+	}
+	return reset.Reason, nil
+}
+
+// CheckRow observes the table and compares it with a stored row. The Reset is nil if they fit.
+func (t *Table) CheckRow(ctx context.Context, conn *pgx.Conn, row *Row) (*Observation, *Reset, error) {
+	o, err := t.Observe(ctx, conn, &row.Cursor, Deep)
+	if err != nil {
+		return nil, nil, err
+	}
+	verified := row.State.Verified
+	if row.State.Origin != t.Origin || verified.Next > o.Now.Next {
+		// Delivered rows were committed before the progress row recorded them.
+		verified = Horizon{Next: o.widen(row.XID) + 1}
+	}
+	reset, err := t.Check(ctx, conn, &row.Cursor, verified, o)
+	return o, reset, err
+}
+
+// Check compares a cursor with an observation of it, and returns nil if they fit. It queries
+// the database only if the observation is suspicious.
+func (t *Table) Check(ctx context.Context, conn *pgx.Conn, c *Cursor, verified Horizon, o *Observation) (*Reset, error) {
+	if position := o.sharedPosition(c, verified); position != 0 {
+		return &Reset{Mixed: true, Reason: fmt.Sprintf("a new row of %s has position %d, which a delivered row also has", t.Name, position)}, nil
+	}
+	replaced, err := t.replaced(ctx, conn, c, verified, o)
+	if err != nil || !replaced && o.Last >= max(c.Done, o.Highest) {
+		return nil, err
+	}
+
+	// If the lowest row is new, all are. Otherwise the new rows follow the highest old one.
+	var highest, last, resume int64
+	err = conn.QueryRow(ctx, t.SQL(`SELECT coalesce((SELECT max($position) FROM $outbox), 0), $last,
+		coalesce(CASE WHEN (SELECT $old FROM $outbox WHERE $position > 0 ORDER BY $position LIMIT 1)
+			THEN (SELECT $position FROM $outbox WHERE $position <= $1::int8 AND $old ORDER BY $position DESC LIMIT 1) END, 0)`,
+		"$old", verified.olderSQL()), c.Done).Scan(&highest, &last, &resume)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("check the positions of %s: %w", t.Name, err)
+	case highest > last || o.Highest > o.Last || o.HasAnchor() && !replaced && c.Anchor.Position > o.Last:
+		return &Reset{Mixed: true, Reason: fmt.Sprintf("sequence %s was set back to %d, but %s has rows up to position %d", t.Sequence, o.Last, t.Name, highest)}, nil
+	case replaced:
+		return &Reset{Resume: min(resume, o.Rows[0].Position-1), Reason: fmt.Sprintf("the row at position %d of %s is not the one that was delivered", o.Rows[0].Position, t.Name)}, nil
+	}
+	reset := &Reset{Resume: min(resume, o.Last), Reason: fmt.Sprintf("sequence %s was set back from %d to %d", t.Sequence, c.Done, o.Last)}
+	if o.HasAnchor() {
+		reset.Harmless, reset.Resume = true, c.Anchor.Position
+	}
+	return reset, nil
+}
+
+// sharedPosition returns a covered position that has gained a second row, or 0.
+func (o *Observation) sharedPosition(c *Cursor, verified Horizon) int64 {
+	if a := c.Anchor; a != nil && len(o.Rows) > a.Rows && o.Rows[a.Rows].Position == a.Position {
+		return a.Position
+	}
+	for i := 1; i < len(o.Rows); i++ {
+		a, b := o.Rows[i-1], o.Rows[i]
+		if a.Position == b.Position && c.Covers(a.Position) && o.writtenSince(a.XID, verified) != o.writtenSince(b.XID, verified) {
+			return a.Position
+		}
+	}
+	return 0
+}
+
+// replaced reports whether the highest observed row took the place of a delivered one. A new
+// transaction id alone does not prove it, because an UPDATE or a table rewrite assigns one too.
+func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verified Horizon, o *Observation) (bool, error) {
+	if len(o.Rows) == 0 {
+		return false, nil
+	}
+	top := o.Rows[0]
+	written := c.Covers(top.Position) && o.writtenSince(top.XID, verified)
+	switch {
+	case c.Anchor != nil && !o.HasAnchor():
+		return top.Position == c.Anchor.Position || written, nil
+	case !written || c.Anchor != nil && c.Anchor.Unique:
+		return false, nil
+	}
+	// The content cannot tell. RESTART rewrites the sequence; so does widening it, but then a column changes too.
+	var restarted bool
+	err := conn.QueryRow(ctx, t.SQL(`SELECT relfilenode <> oid AND $recent
+			AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = $table_oid AND $recent)
+		FROM pg_catalog.pg_class WHERE oid = $sequence_oid`,
+		"$recent", fmt.Sprintf("age(xmin) BETWEEN 0 AND age('%d'::xid)", uint32(verified.Next)))).Scan(&restarted)
+	if err != nil {
+		return false, fmt.Errorf("check whether sequence %s was restarted: %w", t.Sequence, err)
+	}
+	return restarted, nil
+}
+
+// olderSQL is true for a row that was certainly committed before the horizon. It is false for
+// every row once the horizon is too old for 32-bit transaction ids.
+func (h Horizon) olderSQL() string {
+	if h.Oldest == 0 {
+		return "false"
+	}
+	return fmt.Sprintf("(age('%d'::xid) BETWEEN 0 AND age(xmin) - 1::int8)", uint32(h.Oldest))
+}
+
+// Repair returns the statement that resolves a Mixed reset. It moves the sequence past every
+// row, and rewinds the progress to the first row that may be undelivered. It computes both
+// under a lock, so it stays correct while the application writes.
+func (s Store) Repair(t *Table, row *Row) string {
+	var verified Horizon
+	if row.State.Origin == t.Origin {
+		verified = row.State.Verified
+	}
+	clearState := ""
+	if row.Migrated {
+		clearState = ", state = NULL, doubt = NULL"
+	}
+	return t.SQL(`DO $$ BEGIN LOCK TABLE $outbox IN EXCLUSIVE MODE; `+
+		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, done, 1)) FROM $progress WHERE $mine; `+
+		`UPDATE $progress SET done = least(done, (SELECT min($position) - 1 FROM $outbox WHERE $position > 0 AND NOT $old)), `+
+		`owner = NULL, lease_until = '-infinity', version = version + 1`+clearState+` WHERE $mine; END $$`,
+		"$progress", s.Table.SQL(),
+		"$old", verified.olderSQL(),
+		"$mine", "name = "+replication.Literal(s.Relay)+" AND outbox = "+t.SQL("$table_oid"))
+}

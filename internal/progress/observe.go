@@ -1,0 +1,105 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// Horizon is the snapshot under which a cursor was last found to fit its table. Every row
+// that the cursor covers was inserted by a transaction below Next, and every transaction
+// below Oldest had ended. Zero means unknown.
+type Horizon struct {
+	Oldest uint64 `json:"oldest,string"`
+	Next   uint64 `json:"next,string"`
+}
+
+// Observation is a table's state around a cursor, as ObserveSQL returns it.
+type Observation struct {
+	Last    int64   // one less than the sequence's next value
+	Lowest  int64   // lowest position above Cursor.Vacated, or 0
+	Highest int64   // highest position above Cursor.Done, or 0
+	Now     Horizon // the observation's own snapshot
+	// Definition changes with the table's identity, its columns and its sequence's options.
+	Definition string
+	// Rows are the anchor's row and those before it, highest first.
+	Rows []ObservedRow
+}
+
+// ObservedRow is a row at or below the cursor.
+type ObservedRow struct {
+	Position int64
+	XID      uint32 `json:"xid,string"`
+	IsAnchor bool
+}
+
+// Depth is the number of rows that an observation examines.
+type Depth int
+
+const (
+	// Shallow suffices for a table that was observed a moment ago.
+	Shallow Depth = 8
+	// Deep is for a table that may have been unobserved for a long time.
+	Deep Depth = 5000
+)
+
+// DefinitionSQL is the expression behind Observation.Definition, for Table.SQL.
+const DefinitionSQL = `concat($table_oid::oid,
+	ARRAY(SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = $table_oid AND attnum > 0 ORDER BY attnum),
+	(SELECT xmin FROM pg_catalog.pg_sequence WHERE seqrelid = $sequence_oid))`
+
+// The lower bounds keep the scans away from the dead index entries of pruned rows.
+const observeSQL = `SELECT json_build_object(
+	'rows', (SELECT json_agg(r) FROM (SELECT $position AS position, xmin::text AS xid, $match AS isanchor FROM $outbox
+		WHERE $position BETWEEN $bottom AND $top ORDER BY 1 DESC LIMIT $depth) r),
+	'lowest', (SELECT $position FROM $outbox WHERE $position > $vacated ORDER BY 1 LIMIT 1),
+	'highest', (SELECT $position FROM $outbox WHERE $position > $done ORDER BY 1 DESC LIMIT 1),
+	'last', $last,
+	'now', json_build_object('oldest', pg_snapshot_xmin(pg_current_snapshot())::text, 'next', pg_snapshot_xmax(pg_current_snapshot())::text),
+	'definition', ` + DefinitionSQL + `)`
+
+// ObserveSQL returns a query for one JSON value that decodes into an Observation.
+func (t *Table) ObserveSQL(c *Cursor, depth Depth) string {
+	top := c.Done
+	if c.Anchor != nil {
+		top = c.Anchor.Position
+	}
+	return t.SQL(observeSQL,
+		"$match", t.matchSQL(c.Anchor),
+		"$bottom", strconv.FormatInt(max(1, min(top, c.Vacated()+1)), 10),
+		"$top", strconv.FormatInt(top, 10),
+		"$depth", strconv.Itoa(int(depth)),
+		"$vacated", strconv.FormatInt(c.Vacated(), 10),
+		"$done", strconv.FormatInt(c.Done, 10))
+}
+
+// Observe runs ObserveSQL.
+func (t *Table) Observe(ctx context.Context, conn *pgx.Conn, c *Cursor, depth Depth) (*Observation, error) {
+	o := new(Observation)
+	if err := conn.QueryRow(ctx, t.ObserveSQL(c, depth)).Scan(o); err != nil {
+		return nil, fmt.Errorf("check the positions of %s: %w", t.Name, err)
+	}
+	return o, nil
+}
+
+// HasAnchor reports whether the anchor's row is still in the table.
+func (o *Observation) HasAnchor() bool {
+	for _, r := range o.Rows {
+		if r.IsAnchor {
+			return true
+		}
+	}
+	return false
+}
+
+// widen returns the most recent 64-bit transaction id that ends in xid.
+func (o *Observation) widen(xid uint32) uint64 {
+	return o.Now.Next - min(uint64(uint32(o.Now.Next)-xid), o.Now.Next)
+}
+
+// writtenSince reports whether a transaction got its id after the horizon.
+func (o *Observation) writtenSince(xid uint32, h Horizon) bool {
+	return h.Next != 0 && o.widen(xid) >= h.Next
+}

@@ -1,0 +1,161 @@
+// Package progress defines the stored progress of a relay, and what "delivered" means for a
+// row of an outbox table. The relay and the pruner both use it.
+//
+// The progress table has one row per relay and outbox table. The columns that MigrationSQL
+// adds are optional: everything here also works on a table without them.
+package progress
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// MigrationSQL adds the optional columns to a progress table. It is idempotent, and safe
+// while relays of any version run.
+func MigrationSQL(table replication.Name) string {
+	return "ALTER TABLE " + table.SQL() +
+		" ADD COLUMN IF NOT EXISTS start_position bigint," +
+		" ADD COLUMN IF NOT EXISTS checkpoint_at timestamptz," +
+		" ADD COLUMN IF NOT EXISTS slot_seen pg_lsn," +
+		" ADD COLUMN IF NOT EXISTS doubt text," +
+		" ADD COLUMN IF NOT EXISTS state jsonb," +
+		" ADD COLUMN IF NOT EXISTS skipped int8multirange"
+}
+
+// Store locates the progress rows of one relay.
+type Store struct {
+	Table    replication.Name // progress.table
+	Relay    string           // slot.name
+	Position string           // table.field.position
+}
+
+// Row is a relay's progress in one outbox table.
+type Row struct {
+	Cursor
+	State State
+
+	OID     uint32 // of the outbox table
+	Mode    string // "polling" or "replication"
+	Fresh   bool   // no relay has recorded progress yet
+	Owner   string
+	Version int64
+	XID     uint32 // of the transaction that last changed the row
+
+	// FilterUntil is the WAL position of the last switch to replication, or 0.
+	FilterUntil pglogrepl.LSN
+	// Halted says why no relay may continue until an operator acts. It is stored as the
+	// owner of a lease that never expires, which needs none of the optional columns.
+	Halted string
+
+	// Migrated reports whether the table has the optional columns.
+	Migrated bool
+	// Start is the position above which delivery has been uninterrupted. It is nil if
+	// that is unknown, as after streaming without -slot.recover.
+	Start *int64
+	// Checkpointed reports whether -slot.recover keeps the row current in both modes.
+	Checkpointed bool
+	// SlotSeen is a WAL position at which the relay was streaming from its slot, or 0.
+	SlotSeen pglogrepl.LSN
+	// Doubt says why the table may not keep the events that a recovery would need.
+	Doubt string
+}
+
+// State is what a relay last knew about an outbox table.
+type State struct {
+	// Origin is the server and table that the transaction ids and counters belong to.
+	Origin   Origin     `json:"origin"`
+	Verified Horizon    `json:"verified"`
+	Activity Activity   `json:"activity"`
+	Backlog  []Sighting `json:"backlog,omitempty"`
+}
+
+// Origin identifies a table across servers. A dump and restore or an upgrade changes it.
+type Origin struct {
+	System string `json:"system"`
+	Table  uint32 `json:"table"`
+}
+
+// Activity is the evidence that rows were removed from a table or its partitions.
+type Activity struct {
+	Inserted int64 `json:"inserted"` // including rollbacks
+	Deleted  int64 `json:"deleted"`
+	Storage  int64 `json:"storage"` // changes with TRUNCATE and with the set of partitions
+}
+
+// Sighting records that the table had a row at Position by a given time.
+type Sighting struct {
+	Position  int64 `json:"position"`
+	UnixMilli int64 `json:"at"`
+}
+
+// Time returns when the row was seen.
+func (s Sighting) Time() time.Time { return time.UnixMilli(s.UnixMilli) }
+
+// stateColumn is the content of the column state.
+type stateColumn struct {
+	State
+	Anchor *Anchor `json:"anchor,omitempty"`
+}
+
+// Encode returns the value of the column state.
+func (s State) Encode(anchor *Anchor) ([]byte, error) {
+	return json.Marshal(stateColumn{s, anchor})
+}
+
+// rowsSQL is a subquery for the relay's rows, with NULL in the optional columns that the
+// table lacks: a name that the inner query cannot resolve refers to the outer one.
+func (s Store) rowsSQL() string {
+	return `(SELECT stored.* FROM (SELECT NULL::int8 AS start_position, NULL::timestamptz AS checkpoint_at, NULL::pg_lsn AS slot_seen,
+			NULL::text AS doubt, NULL::jsonb AS state, NULL::int8multirange AS skipped) absent,
+		LATERAL (SELECT tableoid AS stored_in, xmin AS changed_by, outbox::oid, mode, fresh, owner, version,
+				lease_until = 'infinity' AS halted, done, gap_lo, gap_hi, filter_until,
+				start_position, checkpoint_at, slot_seen, doubt, state, skipped
+			FROM ` + s.Table.SQL() + ` WHERE name = ` + replication.Literal(s.Relay) + `) stored)`
+}
+
+// Load reads the relay's rows. The progress table must exist.
+func (s Store) Load(ctx context.Context, conn *pgx.Conn) ([]Row, error) {
+	return s.load(ctx, conn, `gap_lo, gap_hi,
+		ARRAY(SELECT lower(r) FROM unnest(skipped) r), ARRAY(SELECT upper(r) - 1 FROM unnest(skipped) r)`)
+}
+
+// LoadSummary is Load without Gaps and Skipped, which can be large.
+func (s Store) LoadSummary(ctx context.Context, conn *pgx.Conn) ([]Row, error) {
+	return s.load(ctx, conn, `NULL::int8[], NULL::int8[], NULL::int8[], NULL::int8[]`)
+}
+
+func (s Store) load(ctx context.Context, conn *pgx.Conn, rangesSQL string) ([]Row, error) {
+	rows, err := conn.Query(ctx, `SELECT outbox, mode, fresh, coalesce(owner, ''), version, changed_by, done,
+			coalesce(filter_until, '0/0')::text, CASE WHEN halted THEN coalesce(owner, 'the lease never expires') ELSE '' END,
+			EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = stored_in AND attname = 'skipped'),
+			start_position, checkpoint_at IS NOT NULL, coalesce(slot_seen, '0/0')::text, coalesce(doubt, ''),
+			coalesce(state, '{}'), `+rangesSQL+` FROM `+s.rowsSQL()+` p ORDER BY outbox`)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	loaded, err := pgx.CollectRows(rows, scanRow)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	return loaded, nil
+}
+
+func scanRow(from pgx.CollectableRow) (Row, error) {
+	var r Row
+	var state stateColumn
+	var gapLo, gapHi, skippedLo, skippedHi []int64
+	err := from.Scan(&r.OID, &r.Mode, &r.Fresh, &r.Owner, &r.Version, &r.XID, &r.Done,
+		&r.FilterUntil, &r.Halted, &r.Migrated, &r.Start, &r.Checkpointed, &r.SlotSeen, &r.Doubt,
+		&state, &gapLo, &gapHi, &skippedLo, &skippedHi)
+	r.State, r.Anchor = state.State, state.Anchor
+	r.Gaps, r.Skipped = fromArrays(gapLo, gapHi), fromArrays(skippedLo, skippedHi)
+	r.Rewind(r.Done) // an operator or an older relay may have lowered done
+	return r, err
+}

@@ -1,0 +1,109 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Table is an outbox table and the sequence that numbers its rows.
+type Table struct {
+	Name     replication.Name
+	Origin   Origin
+	Position string // column name
+	Sequence string // quoted
+	Columns  []schema.Column
+	// Generated reports whether the position is GENERATED ALWAYS, so that an ordinary
+	// INSERT cannot supply a number that was fetched earlier.
+	Generated bool
+}
+
+// Describe looks up an outbox table.
+func (s Store) Describe(ctx context.Context, conn *pgx.Conn, oid uint32) (*Table, error) {
+	t := &Table{Origin: Origin{Table: oid}, Position: s.Position}
+	err := conn.QueryRow(ctx, `SELECT n.nspname::text, c.relname::text, a.attidentity = 'a', sequence,
+			(SELECT system_identifier::text FROM pg_control_system())
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+			JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $2,
+			pg_get_serial_sequence(c.oid::regclass::text, a.attname) sequence
+		WHERE c.oid = $1 AND sequence IS NOT NULL`, oid, s.Position).
+		Scan(&t.Name.Schema, &t.Name.Table, &t.Generated, &t.Sequence, &t.Origin.System)
+	if err != nil {
+		return nil, fmt.Errorf("look up the sequence of column %s in table %d: %w", s.Position, oid, err)
+	}
+	err = replication.EachColumn(ctx, conn, []uint32{oid}, func(a replication.Attribute) {
+		if !a.Generated {
+			t.Columns = append(t.Columns, a.Column)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look up the columns of %s: %w", t.Name, err)
+	}
+	return t, nil
+}
+
+// SQL expands $outbox, $position, $table_oid, $sequence_oid and $last in a statement, along
+// with further pairs of placeholder and text. $last is one less than the sequence's next value.
+func (t *Table) SQL(statement string, more ...string) string {
+	return strings.NewReplacer(append([]string{
+		"$outbox", t.Name.SQL(),
+		"$position", replication.Quote(t.Position),
+		"$table_oid", replication.Literal(t.Name.SQL()) + "::regclass",
+		"$sequence_oid", replication.Literal(t.Sequence) + "::regclass",
+		// pg_sequence_last_value is NULL after RESTART WITH, and takes the lock that marks writers.
+		"$last", "(SELECT last_value - (NOT is_called)::int FROM " + t.Sequence + ")",
+	}, more...)...).Replace(statement)
+}
+
+// SkippedLimit returns how many ranges of Cursor.Skipped to keep.
+func (t *Table) SkippedLimit() int {
+	if t.Generated {
+		return 256
+	}
+	return 100_000
+}
+
+// FindSkipped reconstructs Cursor.Skipped up to last from the table's newest rows.
+func (t *Table) FindSkipped(ctx context.Context, conn *pgx.Conn, last int64) (Ranges, error) {
+	var after int64
+	err := conn.QueryRow(ctx, t.SQL(`SELECT coalesce((SELECT $position FROM $outbox WHERE $position BETWEEN 1 AND $1::int8
+		ORDER BY $position DESC OFFSET $2::int8 LIMIT 1), 0)`), last, t.SkippedLimit()).Scan(&after)
+	if err != nil {
+		return nil, fmt.Errorf("find the unused positions of %s: %w", t.Name, err)
+	}
+	return t.Unused(ctx, conn, Range{after + 1, last})
+}
+
+// Unused returns the positions in a range that have no row.
+func (t *Table) Unused(ctx context.Context, conn *pgx.Conn, in Range) (unused Ranges, err error) {
+	var r Range
+	err = replication.EachRow(ctx, conn, []any{&r.Lo, &r.Hi}, func() error {
+		unused.Add(r)
+		return nil
+	}, t.SQL(`SELECT previous + 1, at - 1 FROM (
+			SELECT at, lag(at, 1, $1::int8 - 1) OVER (ORDER BY at) AS previous FROM (
+				SELECT $position::int8 FROM $outbox WHERE $position BETWEEN $1::int8 AND $2::int8
+				UNION ALL SELECT $2::int8 + 1) used(at)) pairs
+		WHERE at > previous + 1`), in.Lo, in.Hi)
+	if err != nil {
+		return nil, fmt.Errorf("find the unused positions of %s: %w", t.Name, err)
+	}
+	return unused, nil
+}
+
+// Activity reads the table's statistics, which lag by up to several seconds.
+func (t *Table) Activity(ctx context.Context, conn *pgx.Conn) (a Activity, err error) {
+	err = conn.QueryRow(ctx, `SELECT sum(pg_stat_get_tuples_inserted(oid))::int8, sum(pg_stat_get_tuples_deleted(oid))::int8,
+			coalesce(sum(pg_relation_filenode(oid)::int8), 0)::int8
+		FROM (SELECT $1::oid UNION SELECT relid FROM pg_partition_tree($1::oid)) part(oid)`, t.Origin.Table).
+		Scan(&a.Inserted, &a.Deleted, &a.Storage)
+	if err != nil {
+		return a, fmt.Errorf("read the statistics of %s: %w", t.Name, err)
+	}
+	return a, nil
+}
