@@ -25,11 +25,14 @@ type Verdict struct {
 // schemas, and would the subjects of topics that fits knows take those of the records?
 func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, records []router.Record) (out []Verdict) {
 	for _, s := range r.sides() {
-		subjects, err := s.client.Subjects(ctx)
-		if err == nil {
-			err = s.writable(ctx)
-		}
-		out = append(out, Verdict{s.String(), "", s.judge("", err)})
+		var subjects []string
+		err := s.withFailover(func(client *sr.Client) (err error) {
+			if subjects, err = client.Subjects(ctx); err != nil {
+				return describe(err)
+			}
+			return s.writable(ctx, client)
+		})
+		out = append(out, Verdict{s.String(), "", err})
 		if err != nil || s.Strategy != Strategies[0] {
 			continue
 		}
@@ -40,7 +43,8 @@ func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, reco
 				continue
 			}
 			looked++
-			out = append(out, Verdict{s.String(), subject, s.takes(ctx, subject, records)})
+			err := s.withFailover(func(client *sr.Client) error { return s.takes(ctx, client, subject, records) })
+			out = append(out, Verdict{s.String(), subject, err})
 		}
 	}
 	return out
@@ -48,35 +52,39 @@ func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, reco
 
 // writable reports a registry that takes no schemas for now. One that does not tell is
 // taken for one that does.
-func (s *side) writable(ctx context.Context) error {
+func (s *side) writable(ctx context.Context, client *sr.Client) error {
 	if !s.AutoRegister {
 		return nil
 	}
-	if mode := s.client.Mode(ctx)[0]; mode.Err == nil && mode.Mode == sr.ModeReadOnly {
-		return errors.New("it is in the mode READONLY, and auto.register.schemas is true")
+	if mode := client.Mode(ctx)[0]; mode.Err == nil && mode.Mode == sr.ModeReadOnly {
+		return errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or set auto.register.schemas=false")
 	}
 	return nil
 }
 
 // takes asks whether a subject has the records' schemas, or would take them.
-func (s *side) takes(ctx context.Context, subject string, records []router.Record) error {
+func (s *side) takes(ctx context.Context, client *sr.Client, subject string, records []router.Record) error {
 	for i := range records {
 		of := map[string]*schema.Registered{"key": records[i].KeySchema, "value": records[i].ValueSchema}[s.name]
-		if of == nil || s.UseLatest {
+		if of == nil {
 			continue
 		}
+		if s.UseLatest && !s.AutoRegister {
+			_, err := s.fetchLatest(ctx, client, subject, of.Text)
+			return err
+		}
 		mine := sr.Schema{Schema: of.Text, Type: sr.TypeAvro}
-		_, err := s.client.LookupSchema(ctx, subject, mine)
+		_, err := client.LookupSchema(ctx, subject, mine)
 		if err == nil {
 			continue
 		}
 		if !s.AutoRegister {
-			return s.judge(subject, err)
+			return s.classify(subject, err)
 		}
-		fit, err := s.client.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, -1, mine)
+		fit, err := client.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, -1, mine)
 		switch {
 		case err != nil:
-			return s.judge(subject, err)
+			return s.classify(subject, err)
 		case !fit.Is:
 			return &RefusedError{subject, errors.New("it is not compatible with the latest version: " + strings.Join(fit.Messages, "; "))}
 		}

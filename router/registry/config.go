@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -24,6 +25,11 @@ type Config struct {
 	// (bearer.auth.token), at each request; nil for none. A URL may hold a user, too.
 	User, Token func() (string, error)
 	TLS         *tls.Config // nil for the system's authorities
+	// LoadTLS replaces TLS if it is set. It is called periodically and after a failure,
+	// so that certificates can be rotated.
+	LoadTLS func() (*tls.Config, error)
+	// Prepare, if set, is called for each request to add headers.
+	Prepare func(*http.Request) error
 
 	AutoRegister bool   // auto.register.schemas
 	UseLatest    bool   // use.latest.version; as in Confluent's converter AutoRegister goes before it
@@ -39,12 +45,12 @@ var Strategies = []string{"TopicNameStrategy", "RecordNameStrategy", "TopicRecor
 func (c *Config) Validate() error {
 	var errs []error
 	if len(c.URLs) == 0 {
-		errs = append(errs, errors.New("schema.registry.url: the avro converter needs a registry"))
+		errs = append(errs, errors.New("schema.registry.url: required by the avro converter"))
 	}
 	for _, text := range c.URLs {
 		// An error of url.Parse quotes the text, which may hold a password.
 		if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			errs = append(errs, errors.New("schema.registry.url: it is no URL that begins with http:// or https://"))
+			errs = append(errs, errors.New("schema.registry.url: invalid URL; it must start with http:// or https://"))
 		}
 	}
 	return errors.Join(errs...)
@@ -58,23 +64,17 @@ const (
 // side is the keys' or the values' converter.
 type side struct {
 	Config
-	name   string // key or value, as subjects end
-	client *sr.Client
+	name    string       // key or value, as subjects end
+	clients []*sr.Client // one per URL
+	healthy atomic.Int32 // index of the client that last responded
 }
 
 func newSide(c Config, name string) (*side, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS, ForceAttemptHTTP2: true,
-		MaxIdleConnsPerHost: parallel, IdleConnTimeout: time.Minute,
-	}
-	client, err := sr.NewClient(
-		sr.HTTPClient(&http.Client{Transport: transport, Timeout: requestTimeout}),
-		sr.URLs(c.URLs...), sr.UserAgent("outbox-relay"), sr.PreReq(c.authorize),
-	)
-	return &side{c, name, client}, err
+	clients, err := newClients(&c)
+	return &side{Config: c, name: name, clients: clients}, err
 }
 
 // authorize reads the secret anew for each request, so that a rotated one is found.
@@ -94,6 +94,9 @@ func (c *Config) authorize(r *http.Request) error {
 		}
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+	if c.Prepare != nil {
+		return c.Prepare(r)
+	}
 	return nil
 }
 
@@ -108,7 +111,7 @@ func (s *side) String() string {
 	return strings.Join(hosts, ", ")
 }
 
-var errNoRecord = errors.New("its strategy for subjects names them after records, and this is none: only an envelope (table.fields.additional.placement) is one")
+var errNoRecord = errors.New("the subject name strategy requires a record, but the value is not an envelope (table.fields.additional.placement); use TopicNameStrategy")
 
 // subject is the name under which a topic's schema is registered.
 func (s *side) subject(topic string, of *schema.Registered) (string, error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"sync"
 	"time"
 
@@ -19,12 +20,13 @@ import (
 // The producer alone uses it.
 type source struct {
 	kafka.Source
-	registry *Registry
-	ask      func(*side, *answer, *schema.Registered)
-	turns    map[string]chan struct{} // by subject; closed when the last question about it has ended
-	waiting  []*kafka.Message
-	room     []*kafka.Message
-	last     struct{ key, value found } // of the message before: topics come in runs
+	registry  *Registry
+	ask       func(*side, *answer, *schema.Registered)
+	turns     map[string]chan struct{} // by subject; closed when the last question about it has ended
+	waiting   []*kafka.Message
+	room      []*kafka.Message
+	last      struct{ key, value found } // of the message before: topics come in runs
+	refetched bool                       // the latest version was fetched again for the first waiting message
 }
 
 // found is a question with its answer.
@@ -53,6 +55,7 @@ func (r *Registry) Source(ctx context.Context, src kafka.Source, wake func()) (w
 			wake()
 		})
 	}
+	asking.Go(func() { r.revalidate(ctx) })
 	return s, func() {
 		cancel()
 		asking.Wait()
@@ -101,10 +104,26 @@ func (s *source) complete(m *kafka.Message) bool {
 	if key != nil && !key.known || value != nil && !value.known {
 		return false
 	}
-	if own := m.Key; !key.fill(&m.Key) || !value.fill(&m.Value) {
-		m.Key = own // as m.KeySchema reads it
-		s.refuse(m, key, value)
+	stage, last := kafka.StageKey, key
+	var framedValue []byte
+	framedKey, err := key.frame(m.Key)
+	if err == nil {
+		stage, last = kafka.StageValue, value
+		framedValue, err = value.frame(m.Value)
 	}
+	switch {
+	case err == nil:
+		m.Key, m.Value = framedKey, framedValue
+	case last.refused == nil && !s.refetched && time.Now().After(last.until):
+		// The value may fit a version that was registered after the cached one.
+		last.known, s.refetched = false, true
+		s.answers(m)
+		return false
+	default:
+		m.Refused = &kafka.Refusal{Stage: stage, Topic: m.Topic, Partition: -1, Reason: kafka.ReasonSchema, Detail: err.Error()}
+		m.Key, m.Value = readable(m.Key, m.KeySchema), readable(m.Value, m.ValueSchema)
+	}
+	s.refetched = false
 	return true
 }
 
@@ -136,76 +155,28 @@ func (s *source) answer(side *side, topic string, of *schema.Registered, last *f
 	return a
 }
 
-// fill puts the id into a key's or a value's frame, and writes it anew where the schema
-// is somebody else's. It reports false for what cannot be sent.
-func (a *answer) fill(data *[]byte) bool {
+// frame returns a key or value with its schema id, converted to the registry's schema if
+// necessary. Only the id is written in place.
+func (a *answer) frame(data []byte) ([]byte, error) {
 	switch {
 	case a == nil:
-		return true
+		return data, nil
 	case a.refused != nil:
-		return false
+		return nil, a.refused
 	}
-	binary.BigEndian.PutUint32((*data)[1:], a.id)
-	if a.as == nil {
-		return true
+	binary.BigEndian.PutUint32(data[1:], uint32(a.id))
+	if a.transcoder == nil {
+		return data, nil
 	}
-	translated, err := a.as.translated(*data)
-	if err == nil {
-		*data = translated
-	}
-	return err == nil
-}
-
-// refuse makes a message one that can never be sent, which the producer treats as any
-// other. A dead letter is for people, who have no schema for it.
-func (s *source) refuse(m *kafka.Message, key, value *answer) {
-	r := &kafka.Refusal{Stage: kafka.StageValue, Topic: m.Topic, Partition: -1, Reason: kafka.ReasonSchema}
-	switch {
-	case key != nil && key.refused != nil:
-		r.Stage, r.Detail = kafka.StageKey, key.refused.Error()
-	case value != nil && value.refused != nil:
-		r.Detail = value.refused.Error()
-	default:
-		r.Detail = "it cannot be written by the latest version of its subject's schema, which use.latest.version asks for"
-	}
-	m.Refused = r
-	m.Key, m.Value = readable(m.Key, m.KeySchema), readable(m.Value, m.ValueSchema)
-}
-
-// translation writes values anew by a schema that is somebody else's: fields by their
-// names, numbers widened, and defaults for what is not sent.
-type translation struct{ read, write *avro.Schema }
-
-// translate returns nil where both schemas write the same bytes.
-func translate(mine, theirs string) (*translation, error) {
-	from, err := parse(mine)
+	converted, err := a.transcoder.Append(bytes.Clone(data[:schema.FrameSize]), data[schema.FrameSize:])
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the event does not fit the latest schema of subject %q (use.latest.version): %w; register a version that accepts it", a.subject, err)
 	}
-	to, err := parse(theirs)
-	if err != nil {
-		return nil, err
-	}
-	t := &translation{write: to}
-	if t.read, err = avro.Resolve(from, to); err != nil || bytes.Equal(from.Canonical(), to.Canonical()) {
-		return nil, err
-	}
-	return t, nil
+	return converted, nil
 }
 
 // parse allows the dashes that Java allows in a namespace.
 func parse(text string) (*avro.Schema, error) { return avro.Parse(text, avro.WithLaxNames(nil)) }
-
-// translated returns the value with its frame, in memory of its own.
-func (t *translation) translated(value []byte) ([]byte, error) {
-	var tree any
-	// The tags say which type of a union each value is: without them a structure of one
-	// field could be taken for a tag.
-	if _, err := t.read.Decode(value[schema.FrameSize:], &tree, avro.TaggedUnions()); err != nil {
-		return nil, err
-	}
-	return t.write.AppendEncode(bytes.Clone(value[:schema.FrameSize]), tree)
-}
 
 // readable is a key or value for people, who have no schema for it: a text as it is,
 // anything else as JSON.

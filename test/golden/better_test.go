@@ -34,7 +34,7 @@ type better struct {
 var betterCases = map[string]better{
 	"incompatible": {
 		reason: "both stop at the event that the registry refuses; the relay says which one it is, and what can be done",
-		code:   exitHuman, says: `the schema registry refuses the schema of subject \"avro-incompatible.User-value\"`,
+		code:   exitHuman, says: `the schema registry rejected the schema of subject \"avro-incompatible.User-value\"`,
 	},
 	"lookup": {
 		reason: "both stop at the event whose schema nobody has registered; the relay says which one it is, and what can be done",

@@ -140,4 +140,6 @@ func TestRealRegistry(t *testing.T) {
 	s.arrives(t, "order", `"k" {"total":12}`, `"k" {"total":12.5}`, `"k" {"total":14}`, `"k" {"total":15}`)
 	s.relay.AwaitReady(t)
 	s.relay.Stop(t)
+
+	t.Run("use.latest.version", s.testLatestVersion)
 }

@@ -1,0 +1,93 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// RefusedError reports that the registry rejected a schema or does not have it. Records
+// with that schema cannot be sent until the subject changes.
+type RefusedError struct {
+	Subject string
+	Err     error
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("the schema registry rejected the schema of subject %q: %v", e.Subject, e.Err)
+}
+
+// Unwrap returns the registry's response.
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+// DeniedError reports that authentication or authorization failed.
+type DeniedError struct{ Err error }
+
+func (e *DeniedError) Error() string {
+	return fmt.Sprintf("%v; check basic.auth.user.info or bearer.auth.*, and the user's permission to read and write subjects", e.Err)
+}
+
+// Unwrap returns the registry's response.
+func (e *DeniedError) Unwrap() error { return e.Err }
+
+var errIncompleteResponse = errors.New("the response contains no schema or id; check schema.registry.url")
+
+const (
+	codeReadOnly = 42205 // Confluent's error code for a subject in read-only mode
+	maxErrorBody = 200   // characters quoted from a proxy's error page
+)
+
+// classify returns a RefusedError if the registry itself rejected this schema. Any other
+// error is an outage, which must never send events to the dead-letter topic.
+func (s *side) classify(subject string, err error) error {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	err = describe(err)
+	switch {
+	case !ok || !fromRegistry(response):
+		return err
+	case response.StatusCode == http.StatusConflict:
+		return &RefusedError{subject, fmt.Errorf("%w; relax the subject's compatibility level (PUT /config/%s)", err, url.PathEscape(subject))}
+	case response.StatusCode == http.StatusUnprocessableEntity && response.ErrorCode != codeReadOnly:
+		return &RefusedError{subject, err}
+	case isNotFound(err) && !s.AutoRegister:
+		return &RefusedError{subject, fmt.Errorf("%w; register it, or set auto.register.schemas=true", err)}
+	}
+	return err
+}
+
+// describe adds the request and status to an error response.
+func describe(err error) error {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	if !ok {
+		return err
+	}
+	if !fromRegistry(response) {
+		response.Message = fmt.Sprintf("%.*s", maxErrorBody, strings.Join(strings.Fields(response.Error()), " "))
+	}
+	err = fmt.Errorf("%s %s: status %d: %w", response.Method, response.URL, response.StatusCode, err)
+	if response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
+		return &DeniedError{err}
+	}
+	return err
+}
+
+// fromRegistry distinguishes a registry's error from a proxy's by the presence of
+// error_code. Its value may be 0: Apicurio sends that with a conflict.
+func fromRegistry(response *sr.ResponseError) bool {
+	var body struct {
+		Code *int `json:"error_code"`
+	}
+	return json.Unmarshal(response.Raw, &body) == nil && body.Code != nil
+}
+
+// isNotFound reports a missing subject, version or schema (error codes 404xx). The plain
+// code 404 means that the URL is wrong.
+func isNotFound(err error) bool {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && response.StatusCode == http.StatusNotFound && response.ErrorCode/100 == http.StatusNotFound
+}
