@@ -43,13 +43,13 @@ func TestSecurityMistakes(t *testing.T) {
 		want []string
 	}{
 		{"OAUTHBEARER without anything", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER"},
-			[]string{"sasl.oauthbearer.token.endpoint.url: is empty", "client.credentials.client.id: is empty", "client.credentials.client.secret: is not given"}},
-		{"OAUTHBEARER with a name", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER", "-sasl.username", "u"}, []string{"sasl.username: OAUTHBEARER takes none"}},
+			[]string{"sasl.oauthbearer.token.endpoint.url: is empty", "client.credentials.client.id: is empty", "client.credentials.client.secret: is not set"}},
+		{"OAUTHBEARER with a name", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER", "-sasl.username", "u"}, []string{"sasl.username: OAUTHBEARER does not use"}},
 		{"PLAIN with a client", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "PLAIN", "-sasl.oauthbearer.scope", "s"}, []string{"does not use the options sasl.oauthbearer.*"}},
 		{"endpoint that is no URL", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER", "-sasl.oauthbearer.token.endpoint.url", "idp"}, []string{"is not an http or https URL"}},
-		{"endpoint with a password", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER", "-sasl.oauthbearer.token.endpoint.url", "https://u:geheim@idp/"}, []string{"holds a user"}},
+		{"endpoint with a password", []string{"-security.protocol", "SASL_SSL", "-sasl.mechanism", "OAUTHBEARER", "-sasl.oauthbearer.token.endpoint.url", "https://u:geheim@idp/"}, []string{"must not contain credentials"}},
 		{"key without its chain", []string{"-security.protocol", "SSL", "-ssl.keystore.key.file", "f"}, []string{"ssl.keystore.key and ssl.keystore.certificate.chain"}},
-		{"two key stores", []string{"-security.protocol", "SSL", "-ssl.keystore.location", "f", "-ssl.keystore.key.file", "f", "-ssl.keystore.certificate.chain", "c"}, []string{"ssl.keystore.location: give either it"}},
+		{"two key stores", []string{"-security.protocol", "SSL", "-ssl.keystore.location", "f", "-ssl.keystore.key.file", "f", "-ssl.keystore.certificate.chain", "c"}, []string{"ssl.keystore.location: cannot be combined"}},
 		{"two trust stores", []string{"-security.protocol", "SSL", "-ssl.truststore.location", "f", "-ssl.truststore.certificates", "c"}, []string{"ssl.truststore.location and ssl.truststore.certificates"}},
 		{"password without a key", []string{"-security.protocol", "SSL", "-ssl.key.password.file", "f"}, []string{"ssl.key.password: there is no key"}},
 		{"certificates without TLS", []string{"-ssl.keystore.key.file", "f", "-ssl.keystore.certificate.chain", "c"}, []string{"PLAINTEXT does not encrypt"}},

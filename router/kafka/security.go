@@ -24,24 +24,27 @@ type Security struct {
 	SASLPassword  func() (string, error)
 	OAuth         OAuth
 
-	// SSLTruststoreLocation is a PEM file with the authorities to trust
+	// SSLTruststoreLocation is a PEM, JKS or PKCS#12 file with the CA certificates to trust
 	// (ssl.truststore.location), SSLTruststoreCertificates the same as text
 	// (ssl.truststore.certificates); without either the system's are.
 	SSLTruststoreLocation, SSLTruststoreCertificates string
-	// SSLKeystoreLocation is a PEM file with our private key and certificate chain
+	// SSLKeystoreLocation is a PEM, JKS or PKCS#12 file with our private key and certificate chain
 	// (ssl.keystore.location).
 	SSLKeystoreLocation string
 	// SSLKeystoreKey and SSLKeystoreCertificateChain are the same two as PEM texts
 	// (ssl.keystore.key, ssl.keystore.certificate.chain). The key may be nil.
 	SSLKeystoreKey              func() (string, error)
 	SSLKeystoreCertificateChain string
-	// SSLKeyPassword opens a key in the form ENCRYPTED PRIVATE KEY
+	// SSLKeyPassword decrypts the private key
 	// (ssl.key.password); nil for one that is not encrypted.
 	SSLKeyPassword func() (string, error)
 	// SSLEndpointIdentificationAlgorithm is https, which compares the broker's
 	// name with its certificate, or none, which is what Kafka's empty value means
 	// (ssl.endpoint.identification.algorithm). Defaults to https.
 	SSLEndpointIdentificationAlgorithm string
+	// SSLTruststorePassword and SSLKeystorePassword unlock JKS and PKCS#12 stores
+	// (ssl.truststore.password, ssl.keystore.password). They may be nil.
+	SSLTruststorePassword, SSLKeystorePassword func() (string, error)
 }
 
 func (s Security) withDefaults() Security {
@@ -71,16 +74,16 @@ func (s Security) validateSASL() error {
 	switch s.SASLMechanism {
 	case sarama.SASLTypeOAuth:
 		if s.SASLUsername != "" || s.SASLPassword != nil {
-			return errors.New("sasl.username: OAUTHBEARER takes none and no password, but sasl.oauthbearer.client.credentials.client.id and its secret")
+			return errors.New("sasl.username: OAUTHBEARER does not use a user name or password; set sasl.oauthbearer.client.credentials.client.id and its secret instead")
 		}
 		return s.OAuth.validate()
 	case mechanismMSK:
 		if s.Protocol != "SASL_SSL" || s.SASLUsername != "" || s.SASLPassword != nil || s.OAuth.given() {
-			return errors.New("sasl.mechanism: AWS_MSK_IAM takes security.protocol=SASL_SSL and no user, password or sasl.oauthbearer.*: the identity is that of AWS's own programs")
+			return errors.New("sasl.mechanism: AWS_MSK_IAM uses the AWS credential chain; set security.protocol=SASL_SSL and remove sasl.username, sasl.password and sasl.oauthbearer.*")
 		}
 		return nil
 	case "":
-		return errors.New("sasl.mechanism: is empty, and security.protocol asks for a login")
+		return errors.New("sasl.mechanism: is empty, but security.protocol requires SASL authentication")
 	}
 	return s.validatePassword()
 }
@@ -95,7 +98,7 @@ func (s Security) validatePassword() error {
 		errs = append(errs, errors.New("sasl.username: is empty"))
 	}
 	if s.SASLPassword == nil {
-		errs = append(errs, errors.New("sasl.password: is not given"))
+		errs = append(errs, errors.New("sasl.password: is not set"))
 	}
 	return errors.Join(errs...)
 }
@@ -103,17 +106,17 @@ func (s Security) validatePassword() error {
 func (s Security) validateSSL() error {
 	var errs []error
 	if s.SSLTruststoreLocation != "" && s.SSLTruststoreCertificates != "" {
-		errs = append(errs, errors.New("ssl.truststore.location and ssl.truststore.certificates: give one of the two"))
+		errs = append(errs, errors.New("ssl.truststore.location and ssl.truststore.certificates: set only one of them"))
 	}
 	inline := s.SSLKeystoreKey != nil || s.SSLKeystoreCertificateChain != ""
 	if s.SSLKeystoreLocation != "" && inline {
-		errs = append(errs, errors.New("ssl.keystore.location: give either it, or ssl.keystore.key and ssl.keystore.certificate.chain"))
+		errs = append(errs, errors.New("ssl.keystore.location: cannot be combined with ssl.keystore.key or ssl.keystore.certificate.chain"))
 	}
 	if (s.SSLKeystoreKey != nil) != (s.SSLKeystoreCertificateChain != "") {
-		errs = append(errs, errors.New("ssl.keystore.key and ssl.keystore.certificate.chain: each needs the other"))
+		errs = append(errs, errors.New("ssl.keystore.key and ssl.keystore.certificate.chain: set both or neither"))
 	}
 	if s.SSLKeyPassword != nil && s.SSLKeystoreLocation == "" && !inline {
-		errs = append(errs, errors.New("ssl.key.password: there is no key; give ssl.keystore.location"))
+		errs = append(errs, errors.New("ssl.key.password: there is no key to decrypt; set ssl.keystore.location"))
 	}
 	if !s.usesTLS() && (s.SSLTruststoreLocation != "" || s.SSLTruststoreCertificates != "" || s.SSLKeystoreLocation != "" || inline) {
 		errs = append(errs, fmt.Errorf("security.protocol: %s does not encrypt, but ssl.* stores are set; use SSL or SASL_SSL", s.Protocol))
@@ -186,10 +189,12 @@ var scramHashes = map[string]scram.HashGeneratorFcn{
 	sarama.SASLTypeSCRAMSHA256: scram.SHA256, sarama.SASLTypeSCRAMSHA512: scram.SHA512,
 }
 
+// Begin skips the SASLprep normalization of RFC 5802, because Kafka hashes the password
+// exactly as it was set.
 func (c *scramClient) Begin(user, password, authzID string) error {
-	client, err := c.hash.NewClient(user, password, authzID)
-	if err != nil { // which may quote a character of the password
-		return fmt.Errorf("log in as user %q: name or password holds a character that SASLprep forbids", user)
+	client, err := c.hash.NewClientUnprepped(user, password, authzID)
+	if err != nil {
+		return fmt.Errorf("start SCRAM authentication as %q: %w", user, err)
 	}
 	c.ClientConversation = client.NewConversation()
 	return nil

@@ -5,15 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"os"
-	"slices"
-	"strings"
 
 	"github.com/IBM/sarama"
-	"github.com/aws/aws-msk-iam-sasl-signer-go/signer"
-	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/outbox-relay/outbox-relay/internal/oauth"
 )
 
 // OAuth is where tokens for OAUTHBEARER come from: the grant "client credentials"
@@ -24,6 +19,8 @@ type OAuth struct {
 	ClientID         string                 // sasl.oauthbearer.client.credentials.client.id
 	ClientSecret     func() (string, error) // sasl.oauthbearer.client.credentials.client.secret
 	Scope            string                 // sasl.oauthbearer.scope: names separated by blanks; may be empty
+	Extensions       map[string]string      // sasl.oauthbearer.extensions, sent to the broker (KIP-342)
+	URLEncode        bool                   // sasl.oauthbearer.header.urlencode
 }
 
 const (
@@ -34,25 +31,19 @@ const (
 )
 
 func (o *OAuth) given() bool {
-	return o.TokenEndpointURL != "" || o.ClientID != "" || o.ClientSecret != nil || o.Scope != ""
+	return o.TokenEndpointURL != "" || o.ClientID != "" || o.ClientSecret != nil || o.Scope != "" || len(o.Extensions) > 0
 }
 
 func (o *OAuth) validate() error {
 	var errs []error
-	u, err := url.Parse(o.TokenEndpointURL)
-	switch {
-	case o.TokenEndpointURL == "":
-		errs = append(errs, errors.New(optionEndpoint+": is empty; OAUTHBEARER gets its tokens there"))
-	case err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http":
-		errs = append(errs, errors.New(optionEndpoint+": is not an http or https URL"))
-	case u.User != nil:
-		errs = append(errs, errors.New(optionEndpoint+": holds a user; give "+optionClientID+" and its secret instead"))
+	if err := oauth.CheckEndpoint(o.TokenEndpointURL); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", optionEndpoint, err))
 	}
 	if o.ClientID == "" {
 		errs = append(errs, errors.New(optionClientID+": is empty"))
 	}
 	if o.ClientSecret == nil {
-		errs = append(errs, errors.New(optionSecret+": is not given"))
+		errs = append(errs, errors.New(optionSecret+": is not set"))
 	}
 	return errors.Join(errs...)
 }
@@ -72,92 +63,38 @@ func (t *tokens) Token() (*sarama.AccessToken, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := t.security.tokenClient()
-	if err != nil {
+	request := oauth.Request{
+		Endpoint:     o.TokenEndpointURL,
+		ClientID:     o.ClientID,
+		ClientSecret: password,
+		Scope:        o.Scope,
+		URLEncode:    o.URLEncode,
+		TLS:          tlsDefaults(),
+	}
+	// A private CA often signs the certificates of both the brokers and the endpoint.
+	if request.TLS.RootCAs, err = t.security.roots(true); err != nil {
 		return nil, err
 	}
-	defer client.CloseIdleConnections()
-	ctx, end := context.WithTimeout(t.life, dialTimeout)
-	defer end()
-	config := clientcredentials.Config{
-		ClientID: o.ClientID, ClientSecret: password, TokenURL: o.TokenEndpointURL,
-		Scopes: strings.Fields(o.Scope), AuthStyle: oauth2.AuthStyleInHeader, // as Kafka's own client sends them
-	}
-	token, err := config.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
+	ctx, cancel := context.WithTimeout(t.life, dialTimeout)
+	defer cancel()
+	token, err := request.Token(ctx)
 	if err != nil {
-		return nil, tokenError(o.TokenEndpointURL, err)
+		return nil, tokenError(err)
 	}
-	return &sarama.AccessToken{Token: token.AccessToken}, nil
+	return &sarama.AccessToken{Token: token.AccessToken, Extensions: o.Extensions}, nil
 }
 
-// mechanismMSK is the login to Amazon MSK by an AWS identity: OAUTHBEARER, whose token is a
-// signed URL.
-const mechanismMSK = "AWS_MSK_IAM"
-
-// mskTokens signs with the identity that AWS's own programs would use: from variables, a
-// profile, or the role of the pod, task or machine.
-type mskTokens struct {
-	addr string
-	life context.Context //nolint:containedctx // of the connection that it is for
-}
-
-// Token implements sarama.AccessTokenProvider.
-func (t *mskTokens) Token() (*sarama.AccessToken, error) {
-	ctx, end := context.WithTimeout(t.life, dialTimeout)
-	defer end()
-	region := regionOf(t.addr)
-	token, _, err := signer.GenerateAuthToken(ctx, region)
-	if err != nil {
-		return nil, fmt.Errorf("sign a login to Amazon MSK in region %q: %w", region, err)
-	}
-	return &sarama.AccessToken{Token: token}, nil
-}
-
-// regionOf is the region in the name that AWS gives to a broker, or that of AWS_REGION
-// where it is reached by another name.
-func regionOf(addr string) string {
-	host, _, _ := strings.Cut(addr, ":")
-	if name, _, ofAWS := strings.Cut(host, ".amazonaws.com"); ofAWS {
-		return name[strings.LastIndex(name, ".")+1:]
-	}
-	return os.Getenv("AWS_REGION")
-}
-
-// tokenClient trusts the brokers' authorities beside the system's: a private
-// authority often signs both.
-func (s Security) tokenClient() (*http.Client, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
-	if s.SSLTruststoreLocation != "" || s.SSLTruststoreCertificates != "" {
-		roots, err := s.roots(true)
-		if err != nil {
-			return nil, err
-		}
-		transport.TLSClientConfig = tlsDefaults()
-		transport.TLSClientConfig.RootCAs = roots
-	}
-	return &http.Client{Transport: transport}, nil
-}
-
-// hopeless are the errors of RFC 6749, section 5.2, that asking again cannot mend.
-var hopeless = []string{"invalid_client", "unauthorized_client", "invalid_scope", "unsupported_grant_type", "invalid_request", "invalid_grant"}
-
-// tokenError leaves the answer's body out, which is anybody's text.
-func tokenError(endpoint string, err error) error {
-	var answer *oauth2.RetrieveError
-	if !errors.As(err, &answer) {
-		return explainTLS(fmt.Errorf("ask %s for a token: %w", endpoint, err), "the token endpoint")
-	}
-	status := 0
-	if answer.Response != nil {
-		status = answer.Response.StatusCode
-	}
-	err = fmt.Errorf("%s refuses a token: HTTP status %d, error %q", endpoint, status, answer.ErrorCode)
+// tokenError attributes a failed token request to an option, unless it is transient.
+func tokenError(err error) error {
+	response, ok := errors.AsType[*oauth.ResponseError](err)
 	switch {
-	case answer.ErrorCode == "invalid_scope":
+	case !ok:
+		return explainTLS(err, "the token endpoint")
+	case response.Code == "invalid_scope":
 		return &ConfigError{Option: optionScope, Err: err}
-	case slices.Contains(hopeless, answer.ErrorCode), status == http.StatusUnauthorized, status == http.StatusForbidden:
+	case response.Denied():
 		return refused(optionClientID+", "+optionSecret, err)
-	case status == http.StatusNotFound:
+	case response.Status == http.StatusNotFound:
 		return &ConfigError{Option: optionEndpoint, Err: err}
 	}
 	return err

@@ -133,6 +133,7 @@ func TestTokenEndpointComesBack(t *testing.T) {
 
 // A login to Amazon MSK is a URL that AWS's signer has signed with the identity at hand.
 func TestLoginToAmazonMSK(t *testing.T) {
+	isolateAWS(t)
 	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "AKIDEXAMPLE", "AWS_SECRET_ACCESS_KEY": "top-secret", "AWS_REGION": "eu-west-1", "AWS_PROFILE": ""} {
 		t.Setenv(name, value)
 	}

@@ -1,0 +1,34 @@
+// Package textfile reads configuration, secret and certificate files as editors and
+// shells save them.
+package textfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// MaxSize is the size limit of a file, in bytes.
+const MaxSize = 4 << 20
+
+// Read returns the content of a file or pipe. A byte order mark selects UTF-8 or UTF-16,
+// which PowerShell writes, and is removed. Content without one is returned unchanged.
+func Read(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(io.LimitReader(file, MaxSize+1))
+	if err := errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	if len(content) > MaxSize {
+		return nil, fmt.Errorf("%s exceeds the size limit of %d MiB", path, MaxSize>>20)
+	}
+	content, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), content)
+	return content, err
+}
