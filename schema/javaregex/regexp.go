@@ -35,27 +35,27 @@ type engine interface {
 }
 
 // Compile translates a Java pattern. What has no translation is an error with its name.
-func Compile(pattern string) (*Regexp, error) { return compile(pattern, "", matchLimit) }
+func Compile(pattern string) (*Regexp, error) { return compile(pattern, flags{}, matchLimit) }
 
 // CompileFold is Compile for names that match without regard to case, as in
 // Debezium's table lists. It has no limit of time, so matching never fails: a guess in the place
 // of an answer would skip an event, or send a column that is excluded.
 func CompileFold(pattern string) (*Regexp, error) {
-	return compile(pattern, "(?i)", regexp2.DefaultMatchTimeout)
+	return compile(pattern, flags{ignoreCase: true}, regexp2.DefaultMatchTimeout)
 }
 
-func compile(pattern, flags string, limit time.Duration) (*Regexp, error) {
-	t, err := translate(pattern)
+func compile(pattern string, initial flags, limit time.Duration) (*Regexp, error) {
+	t, err := translate(pattern, initial)
 	if err != nil {
 		return nil, fmt.Errorf("regular expression %q: %w", pattern, err)
 	}
 	build := linear
-	if t.backtracking {
+	if _, err := linear(t.out); t.backtracking || err != nil { // Go's regexp also limits repetitions to 1000
 		build = func(pattern string) (engine, error) { return backtracking(pattern, limit) }
 	}
 	re := &Regexp{pattern: pattern, groups: t.groups, names: t.names}
-	if re.find, err = build(flags + t.out); err == nil {
-		re.whole, err = build(flags + `\A(?:` + t.out + `)\z`)
+	if re.find, err = build(t.out); err == nil {
+		re.whole, err = build(`\A(?:` + t.out + `)\z`)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("regular expression %q: %w", pattern, err)
@@ -84,7 +84,7 @@ func (re *Regexp) tooLong(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("regular expression %q: no answer within %s; nested quantifiers such as (a+)+ take that long: write it without lookaround, back references and possessive quantifiers", re.pattern, matchLimit)
+	return fmt.Errorf("regular expression %q: matching timed out after %s; avoid nested quantifiers such as (a+)+, or write it without lookaround, back references and possessive quantifiers", re.pattern, matchLimit)
 }
 
 type linearEngine struct{ *regexp.Regexp }
@@ -142,25 +142,25 @@ func (re *Regexp) ParseReplacement(text string) (Replacement, error) {
 		case m[2] != "":
 			err = fmt.Errorf("replacement %q: the regular expression %q has no group named %q", text, re.pattern, m[2])
 		case m[3] != "":
-			group, rest := re.number(m[3])
+			group, rest := splitGroupNumber(m[3], re.groups)
 			if group > re.groups {
 				err = fmt.Errorf("replacement %q: the regular expression %q has no group %d", text, re.pattern, group)
 			}
 			return fmt.Sprintf("${%d}%s", group, rest)
 		default:
-			err = fmt.Errorf(`replacement %q: a dollar stands for a group ($1, or ${name} with only letters and digits), a backslash for the character behind it; write \$ and \\ for them`, text)
+			err = fmt.Errorf(`replacement %q: invalid $ or backslash; write a group as $1 or ${name} (letters and digits only), and the literal characters as \$ and \\`, text)
 		}
 		return ""
 	})
 	return Replacement(out), err
 }
 
-// number reads a group's number: more digits belong to it as long as there is such a group.
-func (re *Regexp) number(digits string) (group int, rest string) {
+// splitGroupNumber reads a group's number: more digits belong to it as long as there is such a group.
+func splitGroupNumber(digits string, groups int) (group int, rest string) {
 	group = int(digits[0] - '0')
 	for i := 1; i < len(digits); i++ {
 		longer, err := strconv.Atoi(digits[:i+1])
-		if err != nil || longer > re.groups {
+		if err != nil || longer > groups {
 			return group, digits[i:]
 		}
 		group = longer

@@ -106,15 +106,11 @@ func FuzzCompile(f *testing.F) {
 func TestRefusedByName(t *testing.T) {
 	t.Parallel()
 	for pattern, name := range map[string]string{
-		"[a-z&&[^aeiou]]+": "[a-z&&",
-		"[a[b]]":           "[a",
-		"(?x) a # b":       "(?x)",
-		"(?m)^a":           "(?m)",
-		`\p{IsGreek}`:      `\p{IsGreek}`,
-		`\p{Alpha}`:        `\p{Alpha}`,
-		`(?=a)\h`:          `\h`,
-		`\uD83D\uDE00`:     `\u`,
-		"(a":               "missing closing )",
+		"(?U)a":       "(?U)",
+		`\p{InGreek}`: `\p{InGreek}`,
+		`\X`:          `\X`,
+		"[a[b]":       "missing closing ]",
+		"(a":          "missing closing )",
 	} {
 		_, err := javaregex.Compile(pattern)
 		if err == nil || !strings.Contains(strings.TrimPrefix(err.Error(), fmt.Sprintf("regular expression %q:", pattern)), name) {

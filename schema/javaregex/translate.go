@@ -4,149 +4,250 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
-	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
-// token is what the translator looks at as a whole: an escape, a character class, what a parenthesis opens, a quantifier
-// with the sign behind it, or any other character.
-var token = regexp.MustCompile(`(?s)^(?:` + strings.Join([]string{
-	`\\Q.*?(?:\\E|$)`, `\\k<\w*>`, `\\[pPx](?:\{[^}]*\}|\w*)`, `\\.`,
-	`\[\^?\]?(?:\\.|[^\[\]\\])*\]?`,
-	`\(\?<\w+>`, `\(\?(?:[=!>]|<[=!])`, `\(\?[^:)]*[:)]?`,
-	`(?:[*+?]|\{[^}]*\})[+?]?`,
-	`.`}, "|") + `)`)
+// flags are Java's inline match flags. The flag u is always on.
+type flags struct {
+	ignoreCase bool // i
+	multiline  bool // m
+	dotAll     bool // s
+	unixLines  bool // d
+	comments   bool // x
+}
 
-// translator writes a Java pattern so that both engines read the same in it. Most of it goes through as it is, and the
-// engines find the mistakes.
+// translator parses a Java pattern and writes one that means the same to both engines. It resolves flags and character
+// classes itself, because the engines differ from Java and from each other in those.
 type translator struct {
+	rest  string // input that has not been parsed yet
+	flags flags
+
 	out          string
 	groups       int
-	names        map[string]int // groups by their names
-	backtracking bool           // it has what Go's regexp has not
-	dot          string         // as the engines write it
-
-	atom int   // where in out the last atom begins, for a quantifier behind it
-	open []int // where the groups begin that are not closed yet
+	names        map[string]int // group numbers by name
+	backtracking bool           // Go's regexp cannot run the output
 }
 
-func translate(pattern string) (*translator, error) {
-	// Java knows more ends of a line than the engines, which a dot does not match.
-	t := &translator{names: map[string]int{}, dot: `[^\n\r\x{85}\x{2028}\x{2029}]`}
-	for pattern != "" {
-		next := token.FindString(pattern)
-		if err := t.add(next); err != nil {
-			return nil, err
-		}
-		pattern = pattern[len(next):]
+func translate(pattern string, initial flags) (*translator, error) {
+	t := &translator{rest: expandQuotations(pattern), flags: initial, names: map[string]int{}}
+	var err error
+	if t.out, err = t.parseAlternatives(); err == nil && t.rest != "" {
+		err = errors.New("unexpected )")
 	}
-	return t, nil
+	return t, err
 }
 
-func (t *translator) add(token string) error {
-	switch token[0] {
-	case '\\':
-		return t.escape(token)
-	case '[':
-		return t.class(token)
+var quotationOrEscape = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\.`)
+
+// expandQuotations replaces \Q...\E with one escape per character, as Java does before parsing.
+func expandQuotations(pattern string) string {
+	return quotationOrEscape.ReplaceAllStringFunc(pattern, func(match string) string {
+		quoted, isQuotation := strings.CutPrefix(match, `\Q`)
+		if !isQuotation {
+			return match
+		}
+		var escapes strings.Builder
+		for _, r := range strings.TrimSuffix(quoted, `\E`) {
+			escapes.WriteString(escapeRune(r))
+		}
+		return escapes.String()
+	})
+}
+
+func (t *translator) accept(prefix string) (found bool) {
+	t.rest, found = strings.CutPrefix(t.rest, prefix)
+	return found
+}
+
+// acceptPattern consumes a match of an anchored pattern and returns its submatches, or nil.
+func (t *translator) acceptPattern(pattern *regexp.Regexp) []string {
+	match := pattern.FindStringSubmatch(t.rest)
+	if match != nil {
+		t.rest = t.rest[len(match[0]):]
+	}
+	return match
+}
+
+func (t *translator) nextRune() rune {
+	r, size := utf8.DecodeRuneInString(t.rest)
+	t.rest = t.rest[size:]
+	return r
+}
+
+var (
+	commentToken    = regexp.MustCompile(`^(?:[\t-\r ]|#[^\r\n]*)+`)
+	quantifierToken = regexp.MustCompile(`^(?:[*+?]|\{\d+(?:,\d*)?\})`)
+	flagSwitchToken = regexp.MustCompile(`^\(\?([a-zA-Z-]*)\)`)
+	flagGroupToken  = regexp.MustCompile(`^\?([a-zA-Z-]*):`)
+	lookaroundToken = regexp.MustCompile(`^\?(?:[=!>]|<[=!])`)
+	groupNameToken  = regexp.MustCompile(`^\?<(\w+)>`)
+)
+
+func (t *translator) skipComments() {
+	if t.flags.comments {
+		t.acceptPattern(commentToken)
+	}
+}
+
+// parseAlternatives stops at the end of the input or before the closing parenthesis of the current group.
+func (t *translator) parseAlternatives() (string, error) {
+	var out strings.Builder
+	for t.skipComments(); t.rest != "" && t.rest[0] != ')'; t.skipComments() {
+		var term string
+		var err error
+		if match := t.acceptPattern(flagSwitchToken); match != nil {
+			err = t.switchFlags(match[1])
+		} else if t.accept("|") {
+			term = "|"
+		} else {
+			term, err = t.parseTerm()
+		}
+		if err != nil {
+			return "", err
+		}
+		out.WriteString(term)
+	}
+	return out.String(), nil
+}
+
+// parseTerm parses an atom and its quantifier.
+func (t *translator) parseTerm() (string, error) {
+	atom, err := t.parseAtom()
+	t.skipComments()
+	quantifier := t.acceptPattern(quantifierToken)
+	if err != nil || quantifier == nil {
+		return atom, err
+	}
+	term := "(?:" + atom + ")" + quantifier[0]
+	switch {
+	case t.accept("?"):
+		return term + "?", nil
+	case t.accept("+"): // possessive
+		return t.withBacktracking("(?>" + term + ")"), nil
+	}
+	return term, nil
+}
+
+func (t *translator) withBacktracking(output string) string {
+	t.backtracking = true
+	return output
+}
+
+func (t *translator) parseAtom() (string, error) {
+	if quantifier := t.acceptPattern(quantifierToken); quantifier != nil {
+		return "", fmt.Errorf("quantifier %s has nothing to repeat", quantifier[0])
+	}
+	switch r := t.nextRune(); r {
 	case '(':
-		return t.group(token)
-	case ')':
-		t.out += token
-		if last := len(t.open) - 1; last >= 0 {
-			t.atom, t.open = t.open[last], t.open[:last]
-		}
-	case '*', '+', '?', '{':
-		t.quantifier(token)
+		return t.parseGroup()
+	case '[':
+		set, err := t.parseClass()
+		return set.String(), err
+	case '\\':
+		return t.parseEscape()
 	case '.':
-		t.literal(t.dot)
-	default:
-		t.literal(token)
-	}
-	return nil
-}
-
-// literal adds an atom that both engines write as Java does.
-func (t *translator) literal(atom string) {
-	t.atom = len(t.out)
-	t.out += atom
-}
-
-func (t *translator) escape(token string) error {
-	quoted, isQuoted := strings.CutPrefix(token, `\Q`)
-	name, isNamed := strings.CutPrefix(token, `\k<`)
-	switch {
-	case isQuoted:
-		for _, c := range strings.TrimSuffix(quoted, `\E`) { // a quantifier behind it belongs to the last one
-			t.literal(regexp.QuoteMeta(string(c)))
+		if t.flags.dotAll {
+			return runeSet{}.complement().String(), nil
 		}
-		return nil
-	case isNamed:
-		return t.backReference(t.names[strings.TrimSuffix(name, ">")])
-	case len(token) > 1 && token[1] >= '1' && token[1] <= '9':
-		return t.backReference(int(token[1] - '0'))
+		return t.lineTerminators().complement().String(), nil
+	case '^':
+		return t.lineStart(), nil
+	case '$':
+		return t.lineEnd(), nil
+	default:
+		return t.literalRange(r, r).String(), nil
 	}
-	return t.known(token)
 }
 
-func (t *translator) backReference(group int) error {
-	if group == 0 || group > t.groups {
-		return errors.New("a back reference names a group that is not there before it")
+// parseGroup starts after the opening parenthesis. Names are removed, because the engines number named groups differently.
+func (t *translator) parseGroup() (string, error) {
+	defer func(outer flags) { t.flags = outer }(t.flags)
+	opening := "("
+	if match := t.acceptPattern(lookaroundToken); match != nil {
+		opening += t.withBacktracking(match[0])
+	} else if match := t.acceptPattern(flagGroupToken); match != nil {
+		opening += "?:"
+		if err := t.switchFlags(match[1]); err != nil {
+			return "", err
+		}
+	} else {
+		t.groups++
+		if match := t.acceptPattern(groupNameToken); match != nil {
+			t.names[match[1]] = t.groups
+		} else if t.accept("?") {
+			return "", errors.New("unknown group type after (?; write a named group as (?<name>...)")
+		}
 	}
-	t.backtracking = true
-	t.literal(`\k<` + strconv.Itoa(group) + ">")
+	body, err := t.parseAlternatives()
+	if err == nil && !t.accept(")") {
+		err = errors.New("missing closing )")
+	}
+	return opening + body + ")", err
+}
+
+func (t *translator) switchFlags(letters string) error {
+	enable := true
+	for _, letter := range letters {
+		switch letter {
+		case '-':
+			enable = false
+		case 'i':
+			t.flags.ignoreCase = enable
+		case 'm':
+			t.flags.multiline = enable
+		case 's':
+			t.flags.dotAll = enable
+		case 'd':
+			t.flags.unixLines = enable
+		case 'x':
+			t.flags.comments = enable
+		case 'u':
+		default:
+			return fmt.Errorf("unsupported flag (?%c)", letter)
+		}
+	}
 	return nil
 }
 
-// class refuses what only Java has: classes within classes.
-func (t *translator) class(token string) error {
-	if !strings.HasSuffix(token, "]") || strings.Contains(token, "&&") {
-		return fmt.Errorf("%s: the character class is not closed, or has another one or && within, which is not supported", token)
+func (t *translator) lineTerminators() runeSet {
+	if t.flags.unixLines {
+		return runeSet{{'\n', '\n'}}
 	}
-	return t.known(token)
+	return runeSet{{'\n', '\n'}, {'\r', '\r'}, {0x85, 0x85}, {0x2028, 0x2029}}
 }
 
-// known adds an atom if Go's regexp knows it: the other engine would take an escape that it does not know for a letter.
-func (t *translator) known(atom string) error {
-	_, err := syntax.Parse(atom, syntax.Perl)
-	t.literal(atom)
-	return err
+// notInsideCRLF keeps an anchor from matching between the two characters of one line terminator.
+func (t *translator) notInsideCRLF() string {
+	if t.flags.unixLines {
+		return ""
+	}
+	return `(?<!\r(?=\n))`
 }
 
-// group reads what a parenthesis opens. Groups lose their names, because the engines number those with a name
-// differently.
-func (t *translator) group(token string) error {
-	t.atom = len(t.out)
-	name, isNamed := strings.CutPrefix(token, "(?<")
+func (t *translator) lineStart() string {
+	if !t.flags.multiline {
+		return `\A`
+	}
+	return t.withBacktracking(`(?!\z)(?:\A|(?<=` + t.lineTerminators().String() + `))` + t.notInsideCRLF())
+}
+
+func (t *translator) lineEnd() string {
+	following := strings.TrimLeft(t.rest, ")")
 	switch {
-	case token == "(":
-		t.groups++
-	case isNamed && strings.HasSuffix(name, ">"):
-		t.groups++
-		t.names[strings.TrimSuffix(name, ">")] = t.groups
-		token = "("
-	case strings.HasSuffix(token, "=") || strings.HasSuffix(token, "!") || token == "(?>":
-		t.backtracking = true
-	case strings.Trim(token, "(?is-:)") != "":
-		return fmt.Errorf("%s is not supported", token)
-	case strings.Contains(token, "s"):
-		t.dot = "."
+	case t.flags.multiline:
+		return t.withBacktracking(`(?=\z|` + t.lineTerminators().String() + `)` + t.notInsideCRLF())
+	case !t.backtracking && (following == "" || following[0] == '|'):
+		return `\z` // The common final $ must not cost the pattern its linear running time.
 	}
-	t.out += token
-	if !strings.HasSuffix(token, ")") { // flags alone open nothing
-		t.open = append(t.open, t.atom)
-	}
-	return nil
+	return t.lastLineEnd()
 }
 
-// quantifier copies it. A plus behind it makes it possessive: what the atom took is never given back.
-func (t *translator) quantifier(token string) {
-	greedy, possessive := strings.CutSuffix(token, "+")
-	if greedy == "" || !possessive {
-		t.out += token
-		return
+// lastLineEnd matches at the end of the text and before a final line terminator.
+func (t *translator) lastLineEnd() string {
+	terminator := t.lineTerminators().String()
+	if !t.flags.unixLines {
+		terminator += `|\r\n`
 	}
-	t.backtracking = true
-	t.out = t.out[:t.atom] + "(?>" + t.out[t.atom:] + greedy + ")"
+	return t.withBacktracking(`(?=(?:` + terminator + `)?\z)` + t.notInsideCRLF())
 }
