@@ -27,8 +27,12 @@ func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
 	items := k.schema
 	items.Optional = true
 	a := arrayReader{
-		decode: k.decode,
-		flat:   k.verbatim && items.Type == TypeString && !isNamed(elem, "citext"),
+		decode:    k.decode,
+		delimiter: ',',
+		flat:      k.verbatim && items.Type == TypeString && !isNamed(elem, "citext"),
+	}
+	if elem.TypeOID == pgtype.BoxOID {
+		a.delimiter = ';'
 	}
 	if k.unknown || elem.TypeOID == pgtype.TSVectorOID || elem.Type != nil && elem.Type.Kind == 'e' {
 		items.Optional = false
@@ -51,7 +55,8 @@ func isNamed(col *Column, typeName string) bool { return col.Type != nil && col.
 
 // arrayReader reads PostgreSQL's text form of arrays.
 type arrayReader struct {
-	decode decodeFunc // of an element
+	decode    decodeFunc // of an element
+	delimiter byte
 	// nullAsWhole: with a null among its elements, the array itself becomes null.
 	nullAsWhole bool
 	// flat: there is no value for an array of arrays.
@@ -85,7 +90,7 @@ func (a arrayReader) decodeArray(text, buf []byte) (Value, []byte, error) {
 		if len(rest) == 0 {
 			break
 		}
-		if rest[0] != ',' || len(rest) == 1 {
+		if rest[0] != a.delimiter || len(rest) == 1 {
 			return Value{}, buf, errSyntax
 		}
 		rest = rest[1:]
@@ -117,7 +122,7 @@ func (a arrayReader) element(text, buf []byte) (v Value, rest, newBuf []byte, er
 		v, buf, err = a.decode(buf[start:], buf)
 		return v, rest, buf, err
 	}
-	end := bytes.IndexByte(text, ',')
+	end := bytes.IndexByte(text, a.delimiter)
 	if end < 0 {
 		end = len(text)
 	}

@@ -195,7 +195,7 @@ func (e *Encoder) encodePlain(v Value, buf []byte) (out, rest []byte, err error)
 // its address, a java.util.Date the time zone of the machine.
 func unprintable(s *Schema) string {
 	switch {
-	case s.Name == nameBits || s.Name == nameVariableDecimal:
+	case s.Name == nameBits || s.Name == nameVariableDecimal || s.Name == namePoint:
 		return s.Name
 	case isJavaDate(s):
 		return s.Name

@@ -106,8 +106,10 @@ func (o TypeOptions) kindOf(col *Column) (kind, error) {
 		return bitsKind(col.TypeMod), nil
 	case pgtype.DateOID, pgtype.TimeOID, pgtype.TimetzOID, pgtype.TimestampOID, pgtype.TimestamptzOID:
 		return o.temporalKind(col.TypeOID, col.TypeMod)
-	case pgtype.PointOID, pgtype.LsegOID, pgtype.PathOID, pgtype.BoxOID, pgtype.PolygonOID, pgtype.LineOID, pgtype.CircleOID:
-		return kind{}, &UnsupportedError{Column: col.Name, Type: col.TypeText()}
+	case pgtype.PointOID:
+		return pointKind(), nil
+	case pgtype.LsegOID, pgtype.PathOID, pgtype.BoxOID, pgtype.PolygonOID, pgtype.LineOID, pgtype.CircleOID:
+		return o.shapeKind(col)
 	}
 	if elem, ok := elementOf(col.TypeOID); ok {
 		return o.arrayKind(col, &Column{Name: col.Name, TypeOID: elem, TypeMod: col.TypeMod})

@@ -40,6 +40,12 @@ var valueCases = []struct {
 	head string // SimpleHeaderConverter
 	json string // JsonConverter without schemas
 }{
+	{"point", column(600, -1), defaults, "(1e+300,1e-05)", `{"x":1.0E300,"y":1.0E-5,"wkb":"AQEAAACcdQCIPOQ3fvFo44i1+OQ+","srid":null}`, `{"x":1.0E300,"y":1.0E-5,"wkb":"AQEAAACcdQCIPOQ3fvFo44i1+OQ+","srid":null}`},
+	{"point NaN", column(600, -1), defaults, "(NaN,Infinity)", `{"x":NaN,"y":Infinity,"wkb":"AQEAAAAAAAAAAAD4fwAAAAAAAPB/","srid":null}`, `{"x":"NaN","y":"Infinity","wkb":"AQEAAAAAAAAAAAD4fwAAAAAAAPB/","srid":null}`},
+	{"line unknown", column(628, -1), withUnknown, "{1,2,3}", "ezEuMCwyLjAsMy4wfQ==", `"ezEuMCwyLjAsMy4wfQ=="`},
+	{"path unknown", column(602, -1), withUnknown, "[(0,0),(1,1)]", "WygwLjAsMC4wKSwoMS4wLDEuMCld", `"WygwLjAsMC4wKSwoMS4wLDEuMCld"`},
+	{"line unknown hex", column(628, -1), unknownHex, "{1,2,3}", "7b312e302c322e302c332e307d", `"7b312e302c322e302c332e307d"`},
+	{"box array", column(1020, -1), unknownHex, "{(1,1),(0,0);(1,1),(0,0)}", `["28312e302c312e30292c28302e302c302e3029","28312e302c312e30292c28302e302c302e3029"]`, `["28312e302c312e30292c28302e302c302e3029","28312e302c312e30292c28302e302c302e3029"]`},
 	{"bool", column(16, -1), defaults, "t", "true", "true"},
 	{"int2", column(21, -1), defaults, "-32768", "-32768", "-32768"},
 	{"int4", column(23, -1), defaults, "-2147483648", "-2147483648", "-2147483648"},

@@ -64,10 +64,6 @@ var betterCases = map[string]better{
 		reason: "Debezium prints the address of a Java object instead of the value, another one in each run",
 		code:   exitConfiguration, says: "differently in each run of Kafka Connect", refuse: true,
 	},
-	"payload-polygon": {
-		reason: "geometric types are not supported",
-		code:   exitConfiguration, says: `has the type polygon, which the relay does not support`, refuse: true,
-	},
 	"place-alias-twice": {
 		reason: "Debezium fails at the first row; the option alone shows the mistake",
 		code:   exitConfiguration, says: `the envelope has two fields named "x"`,
@@ -95,10 +91,6 @@ var betterCases = map[string]better{
 	"timestamp-before-1970": {
 		reason: "both stop at the row; the relay says which one it is",
 		code:   exitHuman, says: "it is before 1970, which Kafka has no timestamps for",
-	},
-	"types-range-geo-unknown": {
-		reason: "geometric types are not supported",
-		code:   exitConfiguration, says: `which the relay does not support`, refuse: true,
 	},
 	"types-temporal-structured": {
 		reason: "time.precision.mode=structured is not supported",
