@@ -37,6 +37,7 @@ type Config struct {
 	Tables      Filter // which tables are outbox tables
 
 	Messages Prefixes // which messages of pg_logical_emit_message are events
+	Shard    Shard    // set by Divide
 
 	StatusInterval time.Duration // status.update.interval.ms; default 10 s
 	Silence        time.Duration // how long the server may say nothing before it is looked at from outside; default 10 s
@@ -53,7 +54,7 @@ func (c *Config) Validate() error {
 	if c.Publication == "" || len(c.Publication) > 63 {
 		errs = append(errs, fmt.Errorf("publication.name: %q is no publication name; it has 1 to 63 bytes", c.Publication))
 	}
-	errs = append(errs, c.Tables.Validate(), c.Messages.validate())
+	errs = append(errs, c.Tables.Validate(), c.Messages.validate(), c.validateShard())
 	return errors.Join(errs...)
 }
 

@@ -9,11 +9,20 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // Name returns the name of one shard's slot or publication.
 func Name(base string, index, count int) string {
 	return fmt.Sprintf("%s_%d_of_%d", base, index, count)
+}
+
+var nameSuffix = regexp.MustCompile(`_\d+_of_\d+$`)
+
+// Base removes the suffix that Name appends. It returns any other name unchanged.
+func Base(name string) string {
+	return nameSuffix.ReplaceAllString(name, "")
 }
 
 // Filter is the row filter of one shard's publication.
@@ -46,4 +55,28 @@ func ParseFilter(text string) (Filter, bool) {
 	count, countErr := strconv.Atoi(match[2])
 	index, indexErr := strconv.Atoi(match[3])
 	return Filter{Hash: match[1], Index: index, Count: count}, countErr == nil && indexErr == nil && index < count
+}
+
+// SupportedKeyTypes lists the column types that KeyHash accepts.
+const SupportedKeyTypes = "text, varchar, char(n), uuid, smallint, integer, bigint and numeric"
+
+// hashFormats has one hash function for each key type, because a row filter may not cast through text.
+var hashFormats = map[uint32]string{
+	pgtype.Int2OID:    "hashint2(%s)",
+	pgtype.Int4OID:    "hashint4(%s)",
+	pgtype.Int8OID:    "hashint8(%s)",
+	pgtype.TextOID:    "hashtext(%s)",
+	pgtype.VarcharOID: "hashtext((%s)::text)",
+	pgtype.BPCharOID:  "hashbpchar(%s)",
+	pgtype.NumericOID: "hash_numeric(%s)",
+	pgtype.UUIDOID:    "uuid_hash(%s)",
+}
+
+// KeyHash returns Filter.Hash for a column whose name was quoted by quote_ident. It reports false for an unsupported type.
+func KeyHash(column string, typeOID uint32) (string, bool) {
+	format, supported := hashFormats[typeOID]
+	if !supported {
+		return "", false
+	}
+	return fmt.Sprintf(format, column), true
 }

@@ -38,6 +38,8 @@ type Facts struct {
 	Lock        Holder       // who takes a snapshot through the slot; zero for nobody
 	LockMine    bool
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
+
+	shards shardFacts
 }
 
 // Role is what the relay logs in as.
@@ -81,7 +83,7 @@ func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
 	}
 	defer conn.Exec(context.WithoutCancel(ctx), "ROLLBACK") //nolint:errcheck // it has changed nothing
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
-	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{f.readServer, f.readPublication, f.readTables, f.readSlots} {
+	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{f.readServer, f.readPublication, f.readTables, f.readShards, f.readSlots} {
 		if err := read(ctx, conn, cfg); err != nil {
 			return nil, err
 		}

@@ -85,6 +85,13 @@ func (j *judge) mayPublish() error {
 // But never updates of a table without replica identity: PostgreSQL would refuse the
 // application's.
 func PublicationSQL(cfg *Config, f *Facts) string {
+	if cfg.sharded() {
+		return strings.Join(shardPublicationsSQL(cfg, f), "; ")
+	}
+	return singlePublicationSQL(cfg, f)
+}
+
+func singlePublicationSQL(cfg *Config, f *Facts) string {
 	var names []string
 	viaRoot, updates := "", ""
 	if cfg.PublishUpdates {
@@ -95,7 +102,7 @@ func PublicationSQL(cfg *Config, f *Facts) string {
 		if !t.Chosen || !t.logged() {
 			continue
 		}
-		names = append(names, t.quoted())
+		names = append(names, t.publicationEntry(cfg.Shard.Index))
 		if !t.Identity {
 			updates = ""
 		}
@@ -126,7 +133,7 @@ func NoInserts(publication string) error {
 // leave the publication's other tables alone.
 func (j *judge) republish(t *Table) []string {
 	alter := "ALTER PUBLICATION " + replication.Quote(j.cfg.Publication)
-	return []string{"BEGIN", alter + " DROP TABLE " + t.quoted(), alter + " ADD TABLE " + t.quoted(), "COMMIT"}
+	return []string{"BEGIN", alter + " DROP TABLE " + t.quoted(), alter + " ADD TABLE " + t.publicationEntry(j.cfg.Shard.Index), "COMMIT"}
 }
 
 // configured is a problem of the configuration that some SQL mends.

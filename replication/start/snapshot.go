@@ -117,7 +117,7 @@ func (s *Snapshot) rows(ctx context.Context, t *Table, rel *schema.Relation, h r
 		open = 0
 		return h.Commit(replication.Commit{CommitLSN: s.lsn, EndLSN: s.lsn})
 	}
-	sql := "SELECT " + replication.ColumnsSQL(rel) + " FROM " + t.only() + s.chosen.SQL("")
+	sql := "SELECT " + replication.ColumnsSQL(rel) + " FROM " + t.only() + s.chosen.SQL(t.shardCondition())
 	err := replication.ReadRows(ctx, s.conn, rel, sql, func(values []schema.Datum) error {
 		if open == 0 {
 			if err := h.Begin(replication.Begin{CommitLSN: s.lsn, CommitTime: time.Now()}); err != nil {
@@ -150,7 +150,7 @@ func (s *Snapshot) plan(ctx context.Context) error {
 				Rows float64 `json:"Plan Rows"`
 			}
 		}
-		if err := s.conn.QueryRow(ctx, "EXPLAIN (FORMAT JSON) SELECT FROM "+t.only()+s.chosen.SQL("")).Scan(&plan); err != nil {
+		if err := s.conn.QueryRow(ctx, "EXPLAIN (FORMAT JSON) SELECT FROM "+t.only()+s.chosen.SQL(t.shardCondition())).Scan(&plan); err != nil {
 			return replication.Reading(t.Carried(), err)
 		}
 		s.Rows += int64(plan[0].Plan.Rows)

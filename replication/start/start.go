@@ -166,7 +166,7 @@ func (s *Session) relink(ctx context.Context) {
 }
 
 func (s *Session) read(ctx context.Context) (*Facts, error) {
-	f, err := Read(ctx, s.sql, s.cfg)
+	f, err := s.readFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -270,6 +270,8 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case MakeSlot:
 		err := s.makeSlot(ctx, f)
 		return errors.Is(err, context.DeadlineExceeded), err
+	case createShardSlots:
+		return false, s.setUpOtherShards(ctx, f)
 	case NoteSlot:
 		return false, s.exec(ctx, "note that there is a slot", commentSQL(s.cfg.Publication, commentSlot+s.cfg.Slot))
 	case MakeFailover:

@@ -3,7 +3,6 @@ package start
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -79,7 +77,7 @@ func (s *Session) exec(ctx context.Context, what, sql string, args ...any) error
 func (s *Session) makePublication(ctx context.Context, f *Facts) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	err := pgsession.Exec(ctx, s.sql, PublicationSQL(s.cfg, f)+"; "+commentSQL(s.cfg.Publication, commentNoSlot))
+	err := pgsession.Exec(ctx, s.sql, PublicationSQL(s.cfg, f)+"; "+firstStartCommentsSQL(s.cfg))
 	if err != nil {
 		return fmt.Errorf("make publication %q: %w", s.cfg.Publication, err)
 	}
@@ -219,22 +217,5 @@ func (s *Session) FinishSnapshot(ctx context.Context) error {
 // ended with an error before it could be told. It must be one up to which everything
 // is done. PostgreSQL itself refuses one that it has not written yet.
 func Advance(ctx context.Context, cfg *replication.Config, to pglogrepl.LSN) error {
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return fmt.Errorf("confirm %s to slot %q: %w", to, cfg.Slot, err)
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	for {
-		err := pgsession.Exec(ctx, conn, `SELECT pg_catalog.pg_replication_slot_advance(slot_name, $2::text::pg_lsn) FROM pg_catalog.pg_replication_slots
-			WHERE slot_name = $1 AND confirmed_flush_lsn < $2::text::pg_lsn`, cfg.Slot, to.String())
-		if err == nil {
-			return nil
-		}
-		if replication.Reason(err) != "slot_active" {
-			return fmt.Errorf("confirm %s to slot %q: %w", to, cfg.Slot, err)
-		}
-		if waitErr := backoff.Sleep(ctx, 5*takeoverFirst); waitErr != nil {
-			return errors.Join(fmt.Errorf("confirm %s to slot %q: %w", to, cfg.Slot, err), waitErr)
-		}
-	}
+	return replication.Advance(ctx, *cfg, to)
 }

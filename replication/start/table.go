@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -26,7 +27,8 @@ type Table struct {
 	Published    bool // under its own name
 	Filter       string
 	Partition    bool
-	columns      []string // that the publication names; nil before 15
+	columns      []string     // that the publication names; nil before 15
+	shard        shard.Filter // the row filter that this relay needs; zero if it is unsharded
 
 	Whole    *schema.Relation // with all columns, completed as Stream.Describe does it
 	Relation *schema.Relation // as the stream announces it, without those that a column list hides; nil if it is not published
@@ -294,9 +296,11 @@ func (j *judge) unfit(t *Table) error {
 			"to relay only some partitions, name those in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
 	case !t.Published && t.Partition && p.ViaRoot:
 		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry partition %s under its own name; name the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
-			alter+"SET TABLE "+t.quoted())
+			alter+"SET TABLE "+t.publicationEntry(j.cfg.Shard.Index))
 	case !t.Published:
-		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry %s, and rows inserted before it does are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.quoted())
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry %s, and rows inserted before it does are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.publicationEntry(j.cfg.Shard.Index))
+	case j.cfg.sharded():
+		return j.checkShardFilter(t)
 	case t.Filter != "":
 		return configured("publication_shape", fmt.Errorf("publication %q hides rows of %s: it has the filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
 	}

@@ -108,7 +108,7 @@ func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
 func newRows(d Decision) error {
 	var errs []error
 	for _, p := range d.Problems {
-		if p.About == "publication" || p.About == "table" || p.About == "standby" {
+		if p.About == "publication" || p.About == "table" || p.About == "standby" || p.About == "shards" {
 			errs = append(errs, p.Err)
 		}
 	}
