@@ -1,21 +1,15 @@
-// Package otlp sends a span for each event of a sampled trace to an OpenTelemetry collector, by OTLP over HTTP with JSON.
-// The official SDK and its exporter do the same, and make the program a third larger. What cannot be sent is dropped and
-// told in the log; it never holds an event up.
+// Package otlp exports spans and metrics to an OpenTelemetry collector, using OTLP over HTTP with JSON. The official SDK
+// and its exporters would make the binary a third larger. A failed export is logged and never delays an event.
 package otlp
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/fnv"
-	"io"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,9 +25,10 @@ import (
 
 // Tracer follows events that belong to a trace; nil follows none. Enter and Acked are each called by one goroutine.
 type Tracer struct {
-	url         string
-	headers     map[string]string
-	resource    attributes
+	collector   *collector
+	samples     sampler
+	batchSize   int
+	interval    time.Duration // between incomplete batches
 	slot        string
 	ended       chan span
 	dropped     atomic.Int64 // as the channel was full
@@ -41,61 +36,24 @@ type Tracer struct {
 	trouble     *logging.Repeated
 }
 
-const (
-	batchSize = 512
-	interval  = 5 * time.Second // between two batches that are not full
-	// timeout bounds a request, and with it what the last one adds to a stop.
-	timeout = 3 * time.Second
-)
-
 // FromEnv reads the variables that tell programs with OpenTelemetry where the collector is. It returns nil if they name
 // none, or want no spans.
 func FromEnv(env []string, slot string, log zerolog.Logger) (*Tracer, error) {
-	vars := make(map[string]string)
-	for _, e := range env {
-		name, value, _ := strings.Cut(e, "=")
-		vars[name] = value
-	}
-	endpoint, protocol := vars["OTEL_EXPORTER_OTLP_ENDPOINT"], vars["OTEL_EXPORTER_OTLP_PROTOCOL"]
-	if endpoint == "" || vars["OTEL_SDK_DISABLED"] == "true" || vars["OTEL_TRACES_EXPORTER"] == "none" {
-		return nil, nil
-	}
-	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || !strings.HasPrefix(u.Scheme, "http") || protocol == "grpc" {
-		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT must be the collector's address for OTLP over HTTP, such as http://collector:4318")
-	}
-	headers, err := pairs(vars, "OTEL_EXPORTER_OTLP_HEADERS")
-	if err != nil {
+	variables := parseEnvironment(env)
+	collector, err := newCollector(variables, "traces")
+	if collector == nil {
 		return nil, err
 	}
-	resource, err := pairs(vars, "OTEL_RESOURCE_ATTRIBUTES")
-	if err != nil {
-		return nil, err
-	}
-	if name := vars["OTEL_SERVICE_NAME"]; name != "" {
-		resource["service.name"] = name
-	} else if resource["service.name"] == "" {
-		resource["service.name"] = "outbox-relay"
-	}
+	const maxQueueSize = 1 << 16
 	return &Tracer{
-		url: strings.TrimSuffix(endpoint, "/") + "/v1/traces", headers: headers, resource: resource, slot: slot, ended: make(chan span, 4*batchSize),
-		trouble: logging.NewRepeated(log, "the OpenTelemetry collector does not take spans, which are dropped", "the OpenTelemetry collector takes spans again"),
+		collector: collector,
+		samples:   newSampler(variables),
+		batchSize: variables.positiveInt("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512),
+		interval:  variables.milliseconds("OTEL_BSP_SCHEDULE_DELAY", 5*time.Second),
+		slot:      slot,
+		ended:     make(chan span, min(variables.positiveInt("OTEL_BSP_MAX_QUEUE_SIZE", 2048), maxQueueSize)),
+		trouble:   logging.NewRepeated(log, "OTLP span export failed; spans are dropped", "OTLP span export recovered"),
 	}, nil
-}
-
-// pairs takes a variable of the form name=value,name=value apart. No error shows a value, as it may be a secret.
-func pairs(vars map[string]string, name string) (map[string]string, error) {
-	out := make(map[string]string)
-	for pair := range strings.SplitSeq(vars[name], ",") {
-		key, value, ok := strings.Cut(pair, "=")
-		decoded, err := url.PathUnescape(strings.TrimSpace(value))
-		if strings.TrimSpace(pair) == "" {
-			continue
-		} else if !ok || err != nil {
-			return nil, fmt.Errorf("%s must be name=value pairs, separated by commas, with percent-encoded values", name)
-		}
-		out[strings.TrimSpace(key)] = decoded
-	}
-	return out, nil
 }
 
 // Enter puts the id of the event's own span into the record's traceparent, so that the consumer's spans hang on it. It
@@ -104,7 +62,7 @@ func (t *Tracer) Enter(rec *router.Record) {
 	if t == nil {
 		return
 	}
-	if parent := rec.Header("traceparent"); parent != nil && sampled(parent.Value) {
+	if parent := rec.Header("traceparent"); parent != nil && t.samples(parent.Value) {
 		t.traceparent = append(append(t.traceparent[:0], parent.Value[:36]...), twin(rec, parent.Value)...)
 		t.traceparent = append(t.traceparent, "-01"...)
 		parent.Value = t.traceparent // which is copied before the next event comes
@@ -133,7 +91,7 @@ func (t *Tracer) Acked(done []*kafka.Message, at time.Time) {
 		return
 	}
 	for _, m := range done {
-		if own := m.Header("traceparent"); own != nil && sampled(own.Value) {
+		if own := m.Header("traceparent"); own != nil && t.samples(own.Value) {
 			select {
 			case t.ended <- t.span(m, own.Value, at):
 			default:
@@ -169,15 +127,14 @@ func (t *Tracer) Run(ctx context.Context) {
 	if t == nil {
 		return
 	}
-	client := &http.Client{Timeout: timeout}
-	defer client.CloseIdleConnections()
-	ticker := time.NewTicker(interval)
+	defer t.collector.client.CloseIdleConnections()
+	ticker := time.NewTicker(t.interval)
 	defer ticker.Stop()
 	var batch []span
 	for done := false; !done; {
 		select {
 		case s := <-t.ended:
-			if batch = append(batch, s); len(batch) < batchSize {
+			if batch = append(batch, s); len(batch) < t.batchSize {
 				continue
 			}
 		case <-ticker.C:
@@ -188,7 +145,7 @@ func (t *Tracer) Run(ctx context.Context) {
 			done = true
 		}
 		if len(batch) > 0 {
-			t.tell(t.post(context.WithoutCancel(ctx), client, batch))
+			t.tell(t.collector.exportSpans(context.WithoutCancel(ctx), batch))
 		}
 		batch = batch[:0]
 	}
@@ -196,40 +153,13 @@ func (t *Tracer) Run(ctx context.Context) {
 
 func (t *Tracer) tell(err error) {
 	if n := t.dropped.Swap(0); n > 0 && err == nil {
-		err = fmt.Errorf("%d spans came faster than they were sent", n)
+		err = fmt.Errorf("the export queue overflowed by %d spans; raise OTEL_BSP_MAX_QUEUE_SIZE", n)
 	}
 	if err != nil {
 		t.trouble.Failed(err)
 	} else {
 		t.trouble.Recovered()
 	}
-}
-
-func (t *Tracer) post(ctx context.Context, client *http.Client, batch []span) error {
-	type object map[string]any
-	scope := object{"scope": object{"name": "github.com/outbox-relay/outbox-relay"}, "spans": batch}
-	body, err := json.Marshal(object{"resourceSpans": []object{{"resource": object{"attributes": t.resource}, "scopeSpans": []object{scope}}}})
-	if err != nil {
-		return fmt.Errorf("encode spans: %w", err)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("make a request for spans: %w", err)
-	}
-	request.Header.Set("Content-Type", "application/json")
-	for name, value := range t.headers {
-		request.Header.Set(name, value)
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return fmt.Errorf("send spans: %w", err)
-	}
-	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 64<<10)) // so that the connection can be used again
-	if response.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("send spans to %s: the collector answers %s", request.URL.Redacted(), response.Status)
-	}
-	return nil
 }
 
 // What follows is the protocol's JSON (opentelemetry/proto/trace/v1): 64-bit integers are texts, ids hexadecimal.
