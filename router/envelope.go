@@ -48,7 +48,15 @@ type layout struct {
 type envelopeStore struct {
 	first map[string]*schema.Schema // by payload schema or version
 	own   map[string]*schema.Schema // by table, version and payload schema
+
+	largeBytes int // total size of the large schemas seen
 }
+
+// Schemas above largeSchema bytes are remembered only up to a total size.
+const (
+	largeSchema   = 4 << 10
+	maxLargeBytes = 8 << 20
+)
 
 // maxEnvelopes bounds the store, like Debezium's own cache.
 const maxEnvelopes = 10_000
@@ -111,6 +119,11 @@ func (s *envelopeStore) find(e *envelope, key envelopeKey, routed []byte) *schem
 	fresh := e.newSchema(key, routed)
 	if old := s.own[own]; old != nil {
 		fresh.Name = old.Name // the table has changed: new fields, under the old name
+	}
+	if len(own) > largeSchema {
+		if s.largeBytes += len(own); s.largeBytes > maxLargeBytes {
+			return fresh
+		}
 	}
 	if s.first == nil {
 		s.first, s.own = map[string]*schema.Schema{}, map[string]*schema.Schema{}

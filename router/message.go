@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -31,11 +32,16 @@ const messageName = "pg_logical_emit_message"
 //
 // Every error is the fault of this message, and no restart gets past it.
 func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
+	if err := rowlimit.Check(content); err != nil {
+		return fmt.Errorf("the message content is too large: %w", err)
+	}
 	if !utf8.Valid(content) {
 		return errors.New("its content is not UTF-8")
 	}
 	s, v, why := r.settings.message.Expand(content)
 	switch why {
+	case schema.TooLarge:
+		return errors.New(expansionTooLarge)
 	case schema.NotObject:
 		return errors.New("its content is no JSON object")
 	case schema.NotUniform:
@@ -67,7 +73,8 @@ func (r *Router) messagePlan(s *schema.Schema) (*messagePlan, error) {
 		return nil, fmt.Errorf("its fields are taken for columns: %w", err)
 	}
 	p.context = nil // Debezium gives them to changes of tables only
-	if r.messages == nil {
+	if generation := r.interner.Generation(); r.messages == nil || generation != r.messagesGeneration {
+		r.messagesGeneration = generation
 		r.messages = map[*schema.Schema]*messagePlan{}
 	}
 	if len(r.messages) < maxMessagePlans {

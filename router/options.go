@@ -53,6 +53,10 @@ type Options struct {
 
 	Types       schema.TypeOptions // decimal.handling.mode and the like
 	TopicPrefix string             // topic.prefix, which the envelope's schema name begins with
+
+	// MaxRecordBytes stops the expansion of JSON that is far too large for a record of this
+	// size. 0 means no limit.
+	MaxRecordBytes int
 }
 
 // ContextHeader is a header of the same text on every record.
@@ -115,7 +119,7 @@ type settings struct {
 
 // compile checks the options and prepares what can be prepared.
 func compile(o Options) (*settings, error) {
-	s := &settings{Options: o}
+	s := &settings{Options: o, message: schema.Expander{MaxRecordBytes: o.MaxRecordBytes}}
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},
@@ -182,6 +186,7 @@ func (o *Options) expander() (*schema.Expander, error) {
 		NullAsBytes:       null == "optional_bytes",
 		EmptyAsStrings:    empty == "optional_string",
 		AdjustFieldName:   fieldNamers[names],
+		MaxRecordBytes:    o.MaxRecordBytes,
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -50,7 +51,7 @@ func (p *Plan) routeTopic(values []schema.Datum, rec *Record) (routed []byte, er
 	switch {
 	case d.Kind == schema.Null: // a column default does not count here
 		return nil, &RowError{Column: p.route.name, Reason: "it is null, so the event has no topic"}
-	case d.Kind == schema.Text && p.route.codec.Verbatim:
+	case d.Kind == schema.Text && p.route.codec.Verbatim && rowlimit.Check(d.Bytes) == nil:
 		routed = d.Bytes
 	default:
 		v, err := p.route.value(values, rec)
@@ -130,7 +131,7 @@ func (p *Plan) routePartition(values []schema.Datum, rec *Record) error {
 
 // bytes writes the column with its converter.
 func (f *field) bytes(values []schema.Datum, rec *Record) ([]byte, error) {
-	if d := &values[f.index]; f.raw && d.Kind == schema.Text {
+	if d := &values[f.index]; f.raw && d.Kind == schema.Text && rowlimit.Check(d.Bytes) == nil {
 		if d.Bytes == nil {
 			return []byte{}, nil
 		}
@@ -150,6 +151,9 @@ func (f *field) bytes(values []schema.Datum, rec *Record) ([]byte, error) {
 
 // value reads the column.
 func (f *field) value(values []schema.Datum, rec *Record) (schema.Value, error) {
+	if err := rowlimit.Check(values[f.index].Bytes); err != nil {
+		return schema.Value{}, &RowError{Column: f.name, Reason: "the value is too large", Err: err}
+	}
 	v, scratch, err := f.codec.Decode(values[f.index], rec.scratch)
 	rec.scratch = scratch
 	if err != nil {
@@ -170,6 +174,8 @@ type valueWriter struct {
 
 	// encoders are those that were bound before, by their schemas.
 	encoders map[*schema.Schema]*schema.Encoder
+	// generation is the interner's when the caches were last cleared.
+	generation int
 }
 
 // maxEncoders bounds the encoders that are kept; what lies beyond is encoded
@@ -194,6 +200,10 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 	s := w.payload.codec.Schema
 	if w.expander != nil {
 		s, v = w.expand(s, v, rec)
+		if rec.Unexpanded == schema.TooLarge {
+			rec.Unexpanded = ""
+			return &RowError{Column: w.payload.name, Reason: expansionTooLarge}
+		}
 	}
 	if w.tombstone && empty(v) {
 		rec.Value = nil
@@ -210,6 +220,8 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 	return nil
 }
 
+const expansionTooLarge = "the expanded JSON is too large for -max.request.size (each object of an array gets the fields of all the others)"
+
 // expand infers a schema for a JSON payload. If there is none, the text is sent
 // as it is, and the record says so.
 func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*schema.Schema, schema.Value) {
@@ -224,7 +236,15 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 	if rec.Unexpanded = why; why != "" {
 		return s, v
 	}
-	return w.interner.Intern(inferred), expanded
+	inferred = w.interner.Intern(inferred)
+	if generation := w.interner.Generation(); generation != w.generation {
+		w.generation = generation
+		clear(w.encoders)
+		if w.envelope != nil {
+			clear(w.envelope.known)
+		}
+	}
+	return inferred, expanded
 }
 
 func (w *valueWriter) encode(s *schema.Schema, v schema.Value, rec *Record) (err error) {

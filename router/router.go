@@ -16,6 +16,8 @@ type Router struct {
 	interner  schema.Interner
 	envelopes envelopeStore
 	messages  map[*schema.Schema]*messagePlan
+
+	messagesGeneration int // the interner's when messages was last cleared
 }
 
 // New checks the options and returns a Router. The error joins every mistake,

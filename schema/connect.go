@@ -147,11 +147,21 @@ func (s *Schema) Param(key, otherwise string) string {
 type Interner struct {
 	known map[string]*Schema
 	room  []byte
+
+	size       int // bytes of the keys of known
+	generation int
 }
 
 // maxInterned bounds the memory: a payload with ever new shapes is not worth
 // remembering.
 const maxInterned = 10_000
+
+// maxInternedBytes bounds the memory where schemas are large. Beyond it, all are forgotten.
+const maxInternedBytes = 4 << 20
+
+// Generation changes whenever the Interner forgets its schemas. Caches that are keyed by
+// their addresses should then be cleared.
+func (in *Interner) Generation() int { return in.generation }
 
 // Intern returns the schema that was first seen equal to s.
 func (in *Interner) Intern(s *Schema) *Schema {
@@ -159,12 +169,12 @@ func (in *Interner) Intern(s *Schema) *Schema {
 	if old, ok := in.known[string(in.room)]; ok {
 		return old
 	}
-	if in.known == nil {
-		in.known = map[string]*Schema{}
+	if in.known == nil || len(in.known) >= maxInterned || in.size > maxInternedBytes {
+		in.known, in.size = map[string]*Schema{}, 0
+		in.generation++
 	}
-	if len(in.known) < maxInterned {
-		in.known[string(in.room)] = s
-	}
+	in.known[string(in.room)] = s
+	in.size += len(in.room)
 	return s
 }
 

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -12,6 +11,17 @@ type Expander struct {
 	EmptyAsStrings    bool // table.json.payload.empty.array.behavior=optional_string
 	AdjustFieldName   func(string) string
 	PayloadColumnName string // names the inferred schema
+
+	// MaxRecordBytes stops an expansion that is far too large for a record of this size.
+	// 0 means no limit.
+	MaxRecordBytes int
+}
+
+// expansion is the state of one call to Expand.
+type expansion struct {
+	*Expander
+	budget budget
+	quoted []byte // scratch space
 }
 
 // Unexpanded is why a payload is sent as the text it is; a metric's label has the same words.
@@ -23,6 +33,7 @@ const (
 	NotObject  Unexpanded = "not_object"  // it begins with neither { nor [
 	NotJSON    Unexpanded = "not_json"    // it is malformed, or more than the limits allow
 	NotUniform Unexpanded = "not_uniform" // Kafka Connect has no schema for it: mixed arrays, integers beyond 64 bits, an array at the top
+	TooLarge   Unexpanded = "too_large"   // it exceeds Expander.MaxRecordBytes; the router rejects such an event
 )
 
 // Expand infers a schema from a payload and converts it. If it fails, the text
@@ -31,12 +42,21 @@ func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}
-	v, ok := parseJSON(text)
+	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes)}
+	s, v, why := e.run(text)
+	if e.budget.exceeded() {
+		return nil, Value{}, TooLarge
+	}
+	return s, v, why
+}
+
+func (x *expansion) run(text []byte) (*Schema, Value, Unexpanded) {
+	v, ok := parseJSON(text, &x.budget)
 	if !ok {
 		return nil, Value{}, NotJSON
 	}
 	s, ok := x.infer(x.PayloadColumnName, &v)
-	if !ok || s == nil || s.Type != TypeStruct || !convert(&v, s) { // nil: an empty array
+	if !ok || s == nil || s.Type != TypeStruct || !x.convert(&v, s) { // nil: an empty array
 		return nil, Value{}, NotUniform
 	}
 	return s, v, ""
@@ -53,7 +73,7 @@ var optional = [...]*Schema{
 
 // infer returns the schema of a value, nil for one that is left out. path names
 // the structs on the way. ok is false if there is no schema.
-func (x *Expander) infer(path string, v *Value) (s *Schema, ok bool) {
+func (x *expansion) infer(path string, v *Value) (s *Schema, ok bool) {
 	switch v.Type {
 	case TypeNull:
 		if x.NullAsBytes {
@@ -68,20 +88,17 @@ func (x *Expander) infer(path string, v *Value) (s *Schema, ok bool) {
 	return optional[v.Type], true
 }
 
-func (x *Expander) inferObject(path string, members []Value) (*Schema, bool) {
+func (x *expansion) inferObject(path string, members []Value) (*Schema, bool) {
 	s := &Schema{Type: TypeStruct, Optional: true, Name: path}
-	prefix := ""
-	if strings.TrimSpace(path) != "" {
-		prefix = path + "."
-	}
+	var fields fieldIndex
 	for i := 0; i < len(members); i += 2 {
 		name := string(members[i].Bytes)
 		if x.AdjustFieldName != nil {
 			name = x.AdjustFieldName(name)
 		}
-		f, ok := x.infer(prefix+name, &members[i+1])
+		f, ok := x.inferMember(path, name, &members[i+1])
 		switch {
-		case ok && (f == nil || s.field(name) >= 0):
+		case ok && (f == nil || x.AdjustFieldName != nil && fields.find(s.Fields, name) != nil): // only adjusted names can collide
 			continue
 		case !ok || name == "": // Connect has no fields without a name
 			return nil, false
@@ -91,14 +108,23 @@ func (x *Expander) inferObject(path string, members []Value) (*Schema, bool) {
 	return s, true
 }
 
-// field returns the position of a struct's field, or -1.
-func (s *Schema) field(name string) int {
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name })
+// inferMember builds a member's path only if a struct may be named after it.
+func (x *expansion) inferMember(path, name string, v *Value) (*Schema, bool) {
+	if v.Type != TypeMap && v.Type != TypeArray {
+		return x.infer("", v)
+	}
+	if !x.budget.spendName(len(path) + len(name)) {
+		return nil, false
+	}
+	if strings.TrimSpace(path) != "" {
+		name = path + "." + name
+	}
+	return x.infer(name, v)
 }
 
 // inferArray looks at the first element that is not null, after checking that all
 // others are of its type.
-func (x *Expander) inferArray(path string, items []Value) (_ *Schema, ok bool) {
+func (x *expansion) inferArray(path string, items []Value) (_ *Schema, ok bool) {
 	s := &Schema{Type: TypeArray, Optional: true}
 	if len(items) == 0 {
 		if !x.EmptyAsStrings {
@@ -125,8 +151,9 @@ func (x *Expander) inferArray(path string, items []Value) (_ *Schema, ok bool) {
 }
 
 // inferObjects merges the schemas of objects, some of which may be null.
-func (x *Expander) inferObjects(path string, items []Value) (*Schema, bool) {
-	var distinct []*Schema
+func (x *expansion) inferObjects(path string, items []Value) (*Schema, bool) {
+	var merged *Schema
+	var fields fieldIndex
 	for i := range items {
 		if items[i].IsNull() {
 			continue
@@ -135,13 +162,12 @@ func (x *Expander) inferObjects(path string, items []Value) (*Schema, bool) {
 		if !ok {
 			return nil, false
 		}
-		if !slices.ContainsFunc(distinct, s.Equal) {
-			distinct = append(distinct, s)
+		switch {
+		case merged == nil:
+			merged = s
+		case !merged.Equal(s):
+			merge(merged, s, &fields)
 		}
-	}
-	merged := distinct[0]
-	for _, s := range distinct[1:] {
-		merged = merge(merged, s)
 	}
 	return merged, true
 }
@@ -150,18 +176,16 @@ func (x *Expander) inferObjects(path string, items []Value) (*Schema, bool) {
 // unless it is bytes, which null was taken for. Debezium merges in the order of
 // a hash set; here it is the order of the elements. Like there, the result is no
 // longer optional.
-func merge(left, right *Schema) *Schema {
-	m := &Schema{Type: TypeStruct, Name: left.Name, Fields: append([]Field(nil), left.Fields...)}
+func merge(left, right *Schema, fields *fieldIndex) {
+	left.Optional = false
 	for _, f := range right.Fields {
-		i := m.field(f.Name)
-		switch {
-		case i < 0:
-			m.Fields = append(m.Fields, f)
-		case m.Fields[i].Schema.Type == TypeBytes && f.Schema.Type != TypeBytes:
-			m.Fields[i] = f
+		switch old := fields.find(left.Fields, f.Name); {
+		case old == nil:
+			left.Fields = append(left.Fields, f)
+		case old.Schema.Type == TypeBytes && f.Schema.Type != TypeBytes:
+			*old = f
 		}
 	}
-	return m
 }
 
 // Equal reports whether two schemas are the same in every respect but their
@@ -183,30 +207,41 @@ func (s *Schema) Equal(o *Schema) bool {
 
 // convert gives a value the form of a schema that was inferred from it, or from its
 // siblings in an array: then it may not fit.
-func convert(v *Value, s *Schema) bool {
+func (x *expansion) convert(v *Value, s *Schema) bool {
 	switch {
 	case v.IsNull() && s.Optional:
 		return true
 	case v.Type == TypeMap && s.Type == TypeStruct:
-		return convertObject(v, s)
+		return x.convertObject(v, s)
 	case v.Type != s.Type:
 		return false
 	}
 	for i := range v.Items {
-		if !convert(&v.Items[i], s.Items) {
+		if !x.convert(&v.Items[i], s.Items) {
 			return false
 		}
 	}
 	return true
 }
 
-func convertObject(v *Value, s *Schema) bool {
+func (x *expansion) convertObject(v *Value, s *Schema) bool {
+	if !x.budget.spendValues(len(s.Fields)) {
+		return false
+	}
 	fields := make([]Value, len(s.Fields))
+	var members memberIndex
 	for i, f := range s.Fields {
-		if m := v.member(f.Name); m != nil { // otherwise only siblings have it
+		if 2*i < len(v.Items) && string(v.Items[2*i].Bytes) == f.Name { // the usual case needs no index
+			fields[i] = v.Items[2*i+1]
+		} else if m := members.find(v.Items, f.Name); m != nil {
 			fields[i] = *m
+		} else { // only siblings have it
+			x.quoted = appendJSONText(x.quoted[:0], f.Name)
+			if !x.budget.spendName(len(x.quoted)) {
+				return false
+			}
 		}
-		if !convert(&fields[i], f.Schema) {
+		if !x.convert(&fields[i], f.Schema) {
 			return false
 		}
 	}

@@ -17,13 +17,17 @@ const (
 // parseJSON reads JSON as strictly as Jackson does by default. Text behind the first
 // value is ignored, which is Jackson's default, too. Objects become maps, and an
 // integer beyond 64 bits is a Decimal without its digits.
-func parseJSON(text []byte) (v Value, ok bool) {
-	r := jsonReader{scanner{text, true}}
+func parseJSON(text []byte, b *budget) (v Value, ok bool) {
+	r := jsonReader{scanner{text, true}, *b}
 	v = r.value(0)
+	*b = r.budget
 	return v, r.ok
 }
 
-type jsonReader struct{ scanner }
+type jsonReader struct {
+	scanner
+	budget budget
+}
 
 func (r *jsonReader) space() {
 	for len(r.text) > 0 && (r.text[0] == ' ' || r.text[0] == '\n' || r.text[0] == '\t' || r.text[0] == '\r') {
@@ -34,7 +38,7 @@ func (r *jsonReader) space() {
 func (r *jsonReader) value(depth int) Value {
 	r.space()
 	switch {
-	case depth > maxJSONDepth:
+	case depth > maxJSONDepth || !r.budget.spendValues(1):
 		r.ok = false
 		return Value{}
 	case r.skip('{'):
@@ -82,14 +86,16 @@ func (r *jsonReader) object(depth int) Value {
 	if r.space(); r.skip('}') {
 		return v
 	}
+	var members memberIndex
 	for r.ok {
+		r.budget.spendValues(1) // the key; reading the value checks the budget
 		r.space()
 		r.want('"')
 		name := r.string()
 		r.space()
 		r.want(':')
 		item := r.value(depth)
-		if old := v.member(string(name)); old != nil {
+		if old := members.find(v.Items, string(name)); old != nil {
 			*old = item
 		} else {
 			v.Items = append(v.Items, Value{Type: TypeString, Bytes: name}, item)
@@ -100,16 +106,6 @@ func (r *jsonReader) object(depth int) Value {
 		r.want(',')
 	}
 	return v
-}
-
-// member returns the value that a map has for a key, or nil.
-func (v *Value) member(key string) *Value {
-	for i := 0; i < len(v.Items); i += 2 {
-		if string(v.Items[i].Bytes) == key {
-			return &v.Items[i+1]
-		}
-	}
-	return nil
 }
 
 func (r *jsonReader) number() Value {

@@ -2,7 +2,6 @@ package avro
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -16,7 +15,7 @@ type text struct {
 	Format
 	dst      []byte
 	records  map[string]*schema.Schema // that are written, by their full names
-	nameless []string                  // records without a name, as Connect's JSON
+	nameless map[string]int            // numbers of the records without a name, by their Connect JSON
 }
 
 // types are Avro's words for Connect's types.
@@ -249,10 +248,13 @@ func (t *text) fullName(s *schema.Schema) string {
 
 func (t *text) invented(s *schema.Schema) string {
 	key := string(s.AppendJSON(nil))
-	i := slices.Index(t.nameless, key)
-	if i < 0 {
+	if t.nameless == nil {
+		t.nameless = map[string]int{}
+	}
+	i, known := t.nameless[key]
+	if !known {
 		i = len(t.nameless)
-		t.nameless = append(t.nameless, key)
+		t.nameless[key] = i
 	}
 	const name = "io.confluent.connect.avro.ConnectDefault"
 	if i == 0 {
