@@ -34,6 +34,9 @@ type Options struct {
 
 	OpInvalidBehavior string // table.op.invalid.behavior: warn, error, fatal
 
+	// MessageFieldsNull keeps the null fields of logical messages (message.fields.null.include).
+	MessageFieldsNull bool
+
 	// TraceField is tracing.span.context.field: the column with the context of the
 	// trace that the event belongs to, which becomes headers; "" for none. Debezium
 	// does the same where Connect runs with OpenTelemetry.
@@ -119,7 +122,7 @@ type settings struct {
 
 // compile checks the options and prepares what can be prepared.
 func compile(o Options) (*settings, error) {
-	s := &settings{Options: o, message: schema.Expander{MaxRecordBytes: o.MaxRecordBytes}}
+	s := &settings{Options: o, message: schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}}
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},

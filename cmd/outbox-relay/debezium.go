@@ -19,6 +19,7 @@ import (
 // imported reads Debezium's and Connect's configuration, and keeps what is to be said about it.
 type imported struct {
 	print  bool
+	strict bool
 	after  string // transforms.after
 	server bool   // debezium.server
 	result debezium.Result
@@ -29,9 +30,10 @@ const configHelp = "; also accepts a Debezium connector configuration (JSON, Str
 
 func (i *imported) declare(g *options.Group) {
 	g.Bool(&i.print, "config.print", false, "print the effective configuration as a command line, list missing options, and exit")
+	g.Bool(&i.strict, "config.strict", false, "reject keys that Debezium ignores, instead of logging a warning")
 	g.String(new(string), "config.connector", "", "`name` of the connector to import if the files define several")
 	g.List(new([]string), "config.ignore", nil, "`keys` of the imported configuration to ignore")
-	g.String(&i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`)
+	options.Parsed(g, &i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`, normalizeTransforms)
 	g.Bool(&i.server, "debezium.server", false, "match Debezium Server: ignore explicit partitions and use the send time as the record timestamp")
 }
 
@@ -44,6 +46,18 @@ func (i *imported) Import(files []options.ConfigFile, env []string, given func(s
 	ignore, _ := given("config.ignore")
 	i.result = debezium.Import(debezium.Input{Files: files, Environ: env, ReadFile: os.ReadFile, Given: given, Connector: connector, Ignore: options.SplitList(ignore)})
 	return i.result.Flags, i.result.Refusals
+}
+
+// checkStrict implements config.strict.
+func (i *imported) checkStrict() error {
+	if !i.strict {
+		return nil
+	}
+	var errs []error
+	for _, key := range i.result.Ignored {
+		errs = append(errs, fmt.Errorf("config.strict rejects an ignored key: %s", key))
+	}
+	return errors.Join(errs...)
 }
 
 // tell logs what the operator should know about the configuration.
@@ -103,7 +117,7 @@ func writeMistakes(b *strings.Builder, mistakes *options.MistakesError) error {
 }
 
 // forPrinting are the options that ask for the output, or were read for it.
-var forPrinting = map[string]bool{"config": true, "config.print": true, "config.connector": true, "config.ignore": true}
+var forPrinting = map[string]bool{"config": true, "config.print": true, "config.strict": true, "config.connector": true, "config.ignore": true}
 
 // writeOrigins says of each option where it came from.
 func writeOrigins(b *strings.Builder, set []options.Setting) {

@@ -48,24 +48,26 @@ func run(ctx context.Context, p daemon.Process) error {
 	case s.resend.where != "":
 		return s.runResend(ctx, p)
 	}
-	return serve(ctx, p, s, set.Effective())
+	return serve(ctx, p, s, set)
 }
 
 // serve runs the daemon until ctx is done or it cannot go on.
-func serve(ctx context.Context, p daemon.Process, s *settings, effective []options.Setting) error {
+func serve(ctx context.Context, p daemon.Process, s *settings, set *options.Set) error {
+	effective := set.Effective()
 	build, recent := buildinfo.Version(version), &logging.Recent{}
 	log := logging.New(p.Stderr, s.log, recent)
 	reg := buildinfo.Registry("outbox_relay", build)
 	slot := s.relay.Replication.Slot
-	tracer, err := otlp.FromEnv(p.Env, slot, log)
-	if err != nil { // the variables are often set for many programs
-		log.Warn().Err(err).Msg("no spans are sent to OpenTelemetry")
-	}
+	tracer, metricExporter := s.otel.newExporters(p.Env, slot, reg, log)
 	producer, feed, err := s.build(reg, log, tracer)
 	if err != nil {
 		return daemon.Configuration(err)
 	}
 	defer producer.Close() //nolint:errcheck // everything sent was acknowledged or will be sent again
+	heartbeats, err := s.newHeartbeatService(feed, reg, log)
+	if err != nil {
+		return daemon.Configuration(err)
+	}
 	page := statuspage.New(statuspage.Config{
 		Status: feed.Status, Log: recent, Version: build, PProf: s.web.PProf,
 		Slot: slot, Database: s.database.Name(), Brokers: s.kafka.BootstrapServers, Options: effective,
@@ -75,6 +77,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, effective []optio
 	if err := server.Listen(ctx); err != nil {
 		return daemon.Configuration(err)
 	}
+	set.LogDeprecated(log)
 	tellExposed(log, effective)
 	log.Info().Str("version", build).Str("database", s.database.Name()).Str("slot", slot).Str("publication", s.relay.Replication.Publication).
 		Stringer("tables", s.relay.Replication.Tables).Strs("brokers", s.kafka.BootstrapServers).Str("listen", server.Addr()).Msg("outbox-relay started")
@@ -83,7 +86,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, effective []optio
 		page.Linger()
 		return err
 	}
-	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run, s.fitProcessors); err != nil {
+	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, s.fitProcessors); err != nil {
 		code := relay.ExitCode(err)
 		log.Error().Err(err).Int("exit_code", code).Msg("relay stopped")
 		return daemon.Reported(&daemon.ExitError{Code: code, Err: err})

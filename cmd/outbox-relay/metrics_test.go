@@ -4,12 +4,11 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/test/harness/metricdoc"
 )
 
 func TestMetricsDocument(t *testing.T) {
 	reg := buildinfo.Registry("outbox_relay", version)
-	relay.NewMetrics(reg, "")
+	registerAllMetrics(reg)
 	metricdoc.Compare(t, reg, program, "outbox_relay_")
 }

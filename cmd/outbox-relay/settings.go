@@ -28,9 +28,14 @@ type settings struct {
 	headers    bool         // extended.headers.enabled
 	maxTopics  int          // metrics.max-topics
 
-	imported imported
-	check    checking
-	resend   resending
+	compatibility  string // debezium.compatibility
+	dropSlotOnStop bool   // slot.drop.on.stop
+
+	heartbeat heartbeatSettings
+	otel      otelSettings
+	imported  imported
+	check     checking
+	resend    resending
 }
 
 // common are the options that -help shows.
@@ -74,6 +79,7 @@ func declare() (*options.Set, *settings) {
 	s.declareRouter(set.Group("Outbox Event Router"))
 	s.declareExpansion(set.Group("Outbox Event Router"))
 	s.declareConnector(set.Group("Debezium connector"))
+	s.heartbeat.declare(set.Group("Heartbeats"))
 	s.declareConverters(set.Group("Converters"))
 	s.declareTypes(set.Group("Column types"))
 	s.declareKafka(set.Group("Kafka"))
@@ -83,15 +89,21 @@ func declare() (*options.Set, *settings) {
 	s.resend.declare(set.Group("Resending"))
 	s.declareLimits(set.Group("Limits"))
 	s.declareOperation(set.Group("Operation"))
+	s.otel.declare(set.Group("OpenTelemetry"))
 	s.imported.declare(set.Group("Debezium import"))
+	s.declareShard(set.Group(options.DeprecatedGroup))
+	set.Aliases(aliases...)
 	set.SetImporter(&s.imported, configHelp)
 
+	set.Rule(func() error { return s.applyShard(set) }, "shard.count", "shard.index")
 	set.Rule(func() error { s.chooseTables(set); return s.relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")
 	set.Rule(s.checkPolling, "table.include.list", "progress.table", "lease.duration")
 	set.Rule(s.checkRecovery, "table.include.list")
 	set.Rule(s.checkHeaders, "topic.prefix")
 	set.Rule(s.checkRouter, "route.topic.regex", "route.topic.replacement")
 	set.Rule(func() error { _, err := s.transforms(); return err })
+	set.Rule(func() error { return s.checkHeartbeat(set) }, "topic.prefix", "route.topic.regex", "route.topic.replacement")
+	set.Rule(s.imported.checkStrict)
 	set.Rule(s.checkErrors, "errors.deadletterqueue.topic.name")
 	set.Rule(s.checkResend, "table.include.list")
 	set.Rule(s.unlessPrinting(func() error { return s.kafka.Validate() }), "bootstrap.servers")
@@ -112,7 +124,7 @@ func (s *settings) unlessPrinting(rule func() error) func() error {
 func (s *settings) declareLimits(g *options.Group) {
 	r := &s.relay
 	g.Int(&r.Limits.Records, "max.queue.size", 65536, "maximum number of unacknowledged `events`", options.AtLeast(1))
-	g.Int(&r.Limits.Bytes, "max.queue.size.in.bytes", 8<<20, "maximum memory for unacknowledged events, in `bytes`", options.AtLeast(1<<20))
+	g.Bytes(&r.Limits.Bytes, "max.queue.size.in.bytes", 8<<20, "maximum memory for unacknowledged events, in `bytes`", options.AtLeast(1<<20))
 	g.Duration(&r.ShutdownTimeout, "shutdown.timeout", 20*time.Second, "how long a graceful shutdown waits for acknowledgements; keep it below the supervisor's stop timeout", options.AtLeast(time.Duration(0)))
 }
 
@@ -123,4 +135,5 @@ func (s *settings) declareOperation(g *options.Group) {
 	g.Duration(&s.relay.ReadyMaxAge, "ready.max-age", time.Minute, "/readyz reports not ready when the oldest unacknowledged event is older than this", options.AtLeast(time.Millisecond))
 	s.log.Declare(g)
 	s.declareInformation(g)
+	declarePrintMetrics(g)
 }

@@ -54,6 +54,8 @@ func (s *settings) declareExpansion(g *options.Group) {
 // declareConnector adds the options of what the connector sends besides the row.
 func (s *settings) declareConnector(g *options.Group) {
 	g.Bool(&s.headers, "extended.headers.enabled", false, "send the __debezium.context.* headers, as Debezium does by default; requires topic.prefix")
+	g.String(&s.compatibility, "debezium.compatibility", "3.6", "Debezium version whose context headers are sent: 3.1 has none, 3.3 lacks runId",
+		options.OneOf("3.1", "3.3", "3.6"))
 	options.Parsed(g, &s.relay.Unavailable, "unavailable.value.placeholder", "__debezium_unavailable_value", "`text` (or hex:…) sent for a TOASTed value that a primary key UPDATE omits from the WAL", parsePlaceholder)
 }
 
@@ -142,7 +144,9 @@ func (s *settings) checkHeaders() error {
 	case name == "":
 		return errors.New("topic.prefix: required by extended.headers.enabled, which sends it as the connector's logical name")
 	}
-	for _, header := range [][2]string{{"connectorLogicalName", name}, {"taskId", "0"}, {"connectorName", "postgresql"}, {"runId", outbox.NewID()}} {
+	headers := [][2]string{{"connectorLogicalName", name}, {"taskId", "0"}, {"connectorName", "postgresql"}, {"runId", outbox.NewID()}}
+	countByVersion := map[string]int{"3.1": 0, "3.3": 3, "3.6": len(headers)}
+	for _, header := range headers[:countByVersion[s.compatibility]] {
 		s.router.Context = append(s.router.Context, router.ContextHeader{Key: "__debezium.context." + header[0], Value: header[1]})
 	}
 	return nil

@@ -31,6 +31,7 @@ func (s *settings) declareSlot(g *options.Group) {
 	r := &s.relay.Replication
 	g.String(&r.Slot, "slot.name", "outbox_relay", "replication `slot`")
 	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
+	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
 	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table")
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
@@ -62,6 +63,7 @@ func (s *settings) declareTables(g *options.Group) {
 	list(&t.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list")
 	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required")
 	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
+	g.Bool(&s.router.MessageFieldsNull, "message.fields.null.include", false, "keep the null fields of logical messages")
 	list(&s.relay.ExcludeColumns, "column.exclude.list", "", "`columns` to exclude, as regular expressions that match the full schema.table.column name")
 }
 

@@ -93,11 +93,12 @@ func Nearest(name string, known []string) string {
 		return best
 	}
 	for _, k := range known {
-		if strings.HasPrefix(k, name+".") || strings.HasSuffix(k, "."+name) {
-			return k
+		related := strings.HasPrefix(k, name+".") || strings.HasSuffix(k, "."+name)
+		if related && (best == "" || strings.Count(k, ".") < strings.Count(best, ".")) {
+			best = k
 		}
 	}
-	return ""
+	return best
 }
 
 // distance counts the letters to insert, delete, replace or swap with their neighbor to turn a into b (the

@@ -108,6 +108,12 @@ func hide(secret string) string {
 	return "***"
 }
 
+// Redacted shows the value only as redact returns it.
+func Redacted(redact func(string) string) Attr { return func(o *Option) { o.show = redact } }
+
+// Sensitive hides the whole value.
+func Sensitive() Attr { return Redacted(hide) }
+
 // Address is for a URL or a connection string, which may hold a password: it is shown only if there clearly is none.
 func Address() Attr {
 	return func(o *Option) {

@@ -147,9 +147,9 @@ func (im *importer) judgeBefore(l link) {
 // judgeRouter refuses a predicate that keeps tables from the router, but for those that only heartbeats write.
 func (im *importer) judgeRouter(l link) {
 	_, unseen, _ := im.tablesSeenBy(l)
-	beats := im.connector.byKey["heartbeat.action.query"].value
+	beats := im.heartbeatTables()
 	others := slices.DeleteFunc(slices.Clone(unseen), func(table string) bool {
-		return strings.Contains(beats, table[strings.LastIndexByte(table, '.')+1:])
+		return slices.Contains(beats, table)
 	})
 	if len(others) > 0 {
 		im.refuse(l.options.byKey["predicate"].src, []string{"table.include.list"}, "the predicate keeps %s from the router, so Debezium sends plain change events of it; the relay sends outbox events only. "+
@@ -173,7 +173,7 @@ func (im *importer) judgeDecode(l link) {
 		im.setFlag(includeMessages, ".*", defaultOf("Debezium"))
 	}
 	if s, ok := l.options.get("fields.null.include"); ok {
-		im.judge(im.find(s.key, Transform), s)
+		im.apply(im.find(s.key, Transform), s)
 	}
 }
 
@@ -264,13 +264,31 @@ func (im *importer) tablesSeenBy(l link) (seen, unseen []string, ok bool) {
 		return nil, nil, false
 	}
 	list, _ := im.value("table.include.list")
-	for _, pattern := range options.SplitList(list) {
-		table, ok := literal(pattern)
-		if !ok {
+	var tables, patterns []string
+	for _, entry := range options.SplitList(list) {
+		if table, isLiteral := literal(entry); isLiteral {
+			tables = append(tables, table)
+		} else {
+			patterns = append(patterns, entry)
+		}
+	}
+	if len(patterns) > 0 {
+		// The predicate cannot be evaluated for a pattern. If it separates heartbeats, the pattern is on the other side.
+		beats, found := im.separatedHeartbeatTables(l, p, prefix)
+		if !found {
 			im.refuse(p.src, []string{"table.include.list"}, "the predicate is about single tables, and table.include.list has patterns; list the outbox tables one by one")
 			return nil, nil, false
 		}
-		if p.holds(notInTopic.ReplaceAllString(prefix+"."+table, "_")) {
+		im.notice(p.src, "assuming that the predicate only separates heartbeats; every other table that matches %s is relayed", strings.Join(patterns, ","))
+		tables = slices.Compact(slices.Sorted(slices.Values(append(tables, beats...))))
+		if l.name == "EventRouter" {
+			seen = patterns
+		} else {
+			unseen = patterns
+		}
+	}
+	for _, table := range tables {
+		if p.holds(changeTopic(prefix, table)) {
 			seen = append(seen, table)
 		} else {
 			unseen = append(unseen, table)

@@ -126,7 +126,10 @@ func (im *importer) leaveOut(src options.Source, tables []string, why string) {
 		table, ok := literal(p)
 		return ok && slices.ContainsFunc(tables, func(t string) bool { return strings.EqualFold(t, table) })
 	})
-	if len(rest) < len(patterns) {
+	for i := range rest {
+		rest[i] = excludeTables(rest[i], tables)
+	}
+	if !slices.Equal(rest, patterns) {
 		im.notice(src, "%s has no outbox events, and is left out of table.include.list: %s", strings.Join(tables, ", "), why)
 		im.setFlag("table.include.list", strings.Join(rest, ","), list.Source)
 	}

@@ -94,6 +94,7 @@ func (im *importer) run() {
 	im.readWorker()
 	im.read(&im.producer, Producer)
 	im.judgeChain()
+	im.routeHeartbeats()
 	im.checkPrefix()
 }
 

@@ -60,7 +60,7 @@ const (
 	otherTopic = "it changes the topics that predicates see"
 	confirms   = "the relay confirms what Kafka has acknowledged, always; whatever else moves the slot must stop doing so"
 	neverSkips = "a row that cannot be read stops the relay; it is never skipped"
-	keepsSlot  = "the relay keeps its slot. Debezium drops it: set it to false there before the relay takes over, or there is no slot to take over"
+	keepsSlot  = "the relay keeps its slot unless -slot.drop.on.stop is set as its own option. Debezium drops it: set it to false there before the relay takes over, or there is no slot to take over"
 	pem        = "only PEM is read; convert it with keytool and openssl"
 )
 
@@ -80,7 +80,11 @@ func databaseOptions() []Option {
 		{Name: "publication.autocreate.mode", Default: "all_tables"},
 		told("lsn.flush.mode", confirms, "connector", "connector_and_driver"),
 		told("flush.lsn.source", confirms, "true"),
-		told("heartbeat.interval.ms", "not needed: an idle outbox frees its WAL by itself", "0"),
+		{Name: "heartbeat.interval.ms", read: (*importer).readHeartbeatOption},
+		{Name: "heartbeat.action.query", Reason: "not run if it writes an outbox table", read: (*importer).readHeartbeatOption},
+		{Name: "topic.heartbeat.prefix", read: (*importer).readHeartbeatOption},
+		{Name: "topic.heartbeat.name", Flag: "heartbeat.topic", read: (*importer).readHeartbeatOption},
+		{Name: "heartbeat.topics.prefix", NewName: "topic.heartbeat.prefix", Reason: "until 1.9", read: (*importer).readOldHeartbeatPrefix},
 		old("slot.drop_on_stop", "slot.drop.on.stop", "until 1.9"),
 	})
 }
@@ -135,7 +139,7 @@ func unneededByConnector() []Option {
 		"database.tcpKeepAlive", "database.query.timeout.ms", "database.include.list", "database.exclude.list", "database.initial.statements",
 		"connection.validation.timeout.ms", "slot.max.retries", "slot.retry.delay.ms", "errors.max.retries", "retriable.restart.connector.wait.ms",
 		"publish.via.partition.root", "status.update.interval.ms", "lsn.flush.timeout.*", "offset.mismatch.strategy", "read.only", "signal.*",
-		"incremental.snapshot.*", "heartbeat.action.query", "heartbeat.topics.prefix", "topic.heartbeat.*",
+		"incremental.snapshot.*",
 		// of updates and deletes, and of the envelope, which the router drops
 		"replica.identity.autoset.values", "schema.refresh.mode", "tombstones.on.delete", "skip.messages.without.change", "xmin.fetch.interval.ms",
 		"sourceinfo.struct.maker", "source.struct.version",
@@ -270,7 +274,7 @@ func transformOptions() []Option {
 		{Name: "InsertHeader", Flag: router.TransformsOption, Reason: "behind the router, with a value.literal that is text, a whole number, true or false"},
 		{Name: "Filter", Flag: "table.include.list", Reason: "before the router, with a predicate: the tables that it matches are left out"},
 		{Name: "DecodeLogicalDecodingMessageContent", Flag: includeMessages, Reason: "before the router, without a predicate: makes events of the messages of pg_logical_emit_message"},
-		told("fields.null.include", "of DecodeLogicalDecodingMessageContent: the relay leaves out the null fields of messages, as it does by default", "false"),
+		{Name: "fields.null.include", Flag: "message.fields.null.include", Reason: "an option of DecodeLogicalDecodingMessageContent"},
 		told("ExtractNewRecordState", unwrapReason),
 		{Name: "TopicNameMatches", Flag: noFlag, Reason: "before, on and behind the router"},
 		refused("other predicates", "they look at a record in ways that the relay has not"),

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outbox-relay/outbox-relay/cmd/internal/metricdoc"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/heartbeat"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+)
+
+func declarePrintMetrics(g *options.Group) {
+	metricdoc.Declare(g, "outbox_relay", registerAllMetrics)
+}
+
+func registerAllMetrics(registry prometheus.Registerer) {
+	relay.NewMetrics(registry, "")
+	heartbeat.NewMetrics(registry, "")
+}
