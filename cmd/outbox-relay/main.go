@@ -16,6 +16,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/otlp"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/statuspage"
@@ -86,7 +87,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, set *options.Set)
 		page.Linger()
 		return err
 	}
-	if err := server.Together(ctx, p.Env, run, feed.Watch, page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, s.fitProcessors); err != nil {
+	if err := server.Together(ctx, p.Env, run, page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, s.fitProcessors); err != nil {
 		code := relay.ExitCode(err)
 		log.Error().Err(err).Int("exit_code", code).Msg("relay stopped")
 		return daemon.Reported(&daemon.ExitError{Code: code, Err: err})
@@ -96,8 +97,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, set *options.Set)
 
 // build makes the relay of the settings, and its producer.
 func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, tracer *otlp.Tracer) (*kafka.Producer, *relay.Relay, error) {
-	metrics := relay.NewMetrics(reg, s.relay.Replication.Slot)
-	metrics.Limit(s.maxTopics)
+	metrics := health.NewMetrics(reg, s.relay.Replication.Slot, s.maxTopics)
 	config, err := s.complete(log, metrics)
 	if err != nil {
 		return nil, nil, err
@@ -107,12 +107,14 @@ func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, tracer *o
 	}
 	config.Tracer = tracer
 	s.imported.tell(log)
-	limitMemory(s.relay.Limits.Bytes)
-	return config.Producer, relay.New(config), nil
+	limitMemory(s.relay.Limits.MaxMemory())
+	built := relay.New(config)
+	health.RegisterGauges(reg, config.Replication.Slot, built.Status)
+	return config.Producer, built, nil
 }
 
 // complete is what a relay is made of, but for its producer. A check looks at the same.
-func (s *settings) complete(log zerolog.Logger, metrics *relay.Metrics) (relay.Config, error) {
+func (s *settings) complete(log zerolog.Logger, metrics *health.Metrics) (relay.Config, error) {
 	config := s.relay
 	var errRouter, errRegistry error
 	config.Router, errRouter = router.New(s.router)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/metricdoc"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/heartbeat"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 )
 
 func declarePrintMetrics(g *options.Group) {
@@ -14,6 +14,6 @@ func declarePrintMetrics(g *options.Group) {
 }
 
 func registerAllMetrics(registry prometheus.Registerer) {
-	relay.NewMetrics(registry, "")
+	health.RegisterAll(registry)
 	heartbeat.NewMetrics(registry, "")
 }

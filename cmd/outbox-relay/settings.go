@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -130,7 +131,7 @@ func (s *settings) declareLimits(g *options.Group) {
 
 func (s *settings) declareOperation(g *options.Group) {
 	s.web.Declare(g, ":9290")
-	g.Int(&s.maxTopics, "metrics.max-topics", relay.DefaultMaxTopics, "maximum number of topics with per-topic metrics; further topics are aggregated", options.AtLeast(1), options.AtMost(10_000))
+	g.Int(&s.maxTopics, "metrics.max-topics", health.DefaultMaxTopics, "maximum number of topics with per-topic metrics; further topics are aggregated", options.AtLeast(1), options.AtMost(10_000))
 	s.check.declare(g)
 	g.Duration(&s.relay.ReadyMaxAge, "ready.max-age", time.Minute, "/readyz reports not ready when the oldest unacknowledged event is older than this", options.AtLeast(time.Millisecond))
 	s.log.Declare(g)

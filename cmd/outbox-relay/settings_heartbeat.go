@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/heartbeat"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -110,7 +111,7 @@ func (s *settings) newHeartbeatService(feed *relay.Relay, registerer prometheus.
 	service := s.heartbeat.service
 	service.Active = func() bool {
 		status := feed.Status()
-		return status.Ready && status.State == relay.PhaseStreaming
+		return status.Ready && status.State == health.PhaseStreaming
 	}
 	service.Kafka, service.Dial, service.Log = s.kafka, database.Dial, log
 	service.Metrics = heartbeat.NewMetrics(registerer, database.Slot)

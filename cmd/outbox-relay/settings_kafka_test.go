@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
 )
 
 func TestErrorsOptions(t *testing.T) {
@@ -14,7 +14,7 @@ func TestErrorsOptions(t *testing.T) {
 	if d := s.kafka.DeadLetters; d.Topic != "dead" || !d.Context || d.Connector != "s" || d.ReplicationFactor != -1 || d.LogEach || d.LogRecord {
 		t.Errorf("dead letters: %+v", d)
 	}
-	want := relay.Errors{DeadLetters: true, FailUnexpanded: true, Skip: relay.Skip{Place: relay.Place{LSN: 10, Row: 2}, ID: "x"}}
+	want := pipeline.Errors{DeadLetters: true, FailUnexpanded: true, Skip: pipeline.Skip{Place: pipeline.Place{LSN: 10, Row: 2}, ID: "x"}}
 	if got := s.relay.Errors; got != want {
 		t.Errorf("policy %+v, want %+v", got, want)
 	}
@@ -52,10 +52,10 @@ func TestErrorsMistakes(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"would be lost":                   {"-errors.tolerance", "all"},
-		"has no effect unless":              {"-errors.deadletterqueue.topic.name", "dead"},
+		"has no effect unless":            {"-errors.deadletterqueue.topic.name", "dead"},
 		"errors.tolerance":                {"-errors.tolerance", "some"},
 		"allowed are letters":             {"-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", "a b"},
-		"is no LSN":                       {"-skip.lsn", "nowhere"},
+		"must be an LSN":                  {"-skip.lsn", "nowhere"},
 		"metrics.max-topics":              {"-metrics.max-topics", "0"},
 		"errors.deadletterqueue.context.": {"-errors.deadletterqueue.context.headers.enable=maybe"},
 	} {

@@ -20,7 +20,7 @@ func TestSynchronousStandby(t *testing.T) {
 	r := newRigOn(t, server, outboxTable)
 	p := r.stream(t)
 	execAt(t, server.DSN("postgres"), `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
-	line := p.Await(t, 0, "PostgreSQL counts the relay as a synchronous standby: commits wait for Kafka; name the real standbys in synchronous_standby_names")
+	line := p.Await(t, 0, "PostgreSQL counts the relay as a synchronous standby, so commits wait for Kafka; list only real standbys in synchronous_standby_names")
 	if state, _ := procs.LineField(line.Text, "sync_state"); state != "sync" {
 		t.Errorf("sync_state %s, want sync", state)
 	}

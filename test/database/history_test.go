@@ -11,7 +11,7 @@ import (
 )
 
 // historyMessage is what the relay logs when it meets another history than it has read.
-const historyMessage = "the server has another history than before; starting where its slot says"
+const historyMessage = "the server's WAL history has changed, as after a failover or restore; resuming from the slot's position"
 
 // hosts is a connection string with both servers, of which the relay takes the first that it can connect to.
 func hosts(first, second *pgserver.Server, database string) string {

@@ -44,7 +44,7 @@ func TestRenamedBeforeItsFirstRow(t *testing.T) {
 }
 
 // passedBy is what the relay says before it passes rows of an unnamed table by.
-const passedBy = "rows of a published table that has the columns of an outbox are not relayed: no option names it; name it if it is one, perhaps renamed, else take it out of the publication"
+const passedBy = "ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one, otherwise remove it from the publication"
 
 // swap exchanges the outbox for a new one, and writes into both.
 var swap = []string{`ALTER TABLE outbox RENAME TO outbox_v1`, `CREATE TABLE outbox (LIKE outbox_v1 INCLUDING ALL)`}
@@ -57,7 +57,7 @@ func TestSwappedWhileStopped(t *testing.T) {
 	r.stream(t).Stop(t)
 	execAt(t, r.db.DSN, append(swap, `ALTER PUBLICATION outbox_relay ADD TABLE outbox`, insertInto("outbox_v1", "r1"), insertInto("outbox", "r2"))...)
 	for range 2 {
-		r.stream(t).mustStand(t, "public.outbox_v1", "table.include.list", "take it out of the publication")
+		r.stream(t).mustStand(t, "public.outbox_v1", "table.include.list", "remove it from the publication")
 	}
 	p := r.stream(t, "-table.include.list", `public\.outbox,public\.outbox_v1`)
 	r.records(t, "r1", "r2")
@@ -67,7 +67,7 @@ func TestSwappedWhileStopped(t *testing.T) {
 // mustStand demands that the relay stands before a row, red and with these words, and stops in good order all the same.
 func (p *relay) mustStand(t testing.TB, words ...string) {
 	t.Helper()
-	line := p.Await(t, 0, "standing before a row that may be an event")
+	line := p.Await(t, 0, "replication paused: published table is not in table.include.list")
 	body := p.AwaitRed(t, patience)
 	for _, word := range words {
 		if !strings.Contains(body, word) || !strings.Contains(line.Text, word) {
@@ -90,7 +90,7 @@ func TestOutboxAddedToThePublication(t *testing.T) {
 	r.insert(t, "r1")
 	r.records(t, "r1")
 	execAt(t, r.db.DSN, insertInto("other", "o1"), insertInto("outbox", "r2"))
-	p.Await(t, 0, "standing before a row that may be an event")
+	p.Await(t, 0, "replication paused: published table is not in table.include.list")
 	r.db.Exec(t, `ALTER PUBLICATION outbox_relay DROP TABLE other`)
 	if got := ids(r.records(t, "r1", "r2")); len(got) != 2 {
 		t.Errorf("records %v, want r1 and r2 once", got)
@@ -124,7 +124,7 @@ func TestOutboxBecomesAPartition(t *testing.T) {
 		ALTER TABLE outbox ATTACH PARTITION outbox_old DEFAULT; ALTER PUBLICATION outbox_relay DROP TABLE outbox_old; ALTER PUBLICATION outbox_relay ADD TABLE outbox; END $$`)
 	r.insert(t, "r2")
 	r.records(t, "r1", "r2")
-	if strings.Contains(p.Stderr()+p.Stdout(), "columns of an outbox are not relayed") {
+	if strings.Contains(p.Stderr()+p.Stdout(), "ignoring a published table") {
 		t.Error("a partition's rows are said to be passed by")
 	}
 	p.Stop(t)

@@ -108,7 +108,7 @@ func TestSlotMovedByAnother(t *testing.T) {
 	r.db.Exec(t, `SELECT pg_replication_slot_advance(current_database(), pg_current_wal_lsn())`)
 	mark := p.Mark()
 	p.Send(t, syscall.SIGCONT)
-	line := p.Await(t, mark, "the slot was moved by somebody else; events between the two positions were not relayed by this process")
+	line := p.Await(t, mark, "the slot was advanced by another client; this process did not relay the events between the two positions")
 	if level, _ := procs.LineField(line.Text, "level"); level != "warn" {
 		t.Errorf("level %s, want warn", level)
 	}

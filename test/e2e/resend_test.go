@@ -40,7 +40,7 @@ func TestSentAgainBesideTheRelay(t *testing.T) {
 	w.await(t, 1000)
 	before := len(p.Stderr())
 	again := r.launch(t, "-resend", "aggregatetype = '"+r.types[0]+"'", "-snapshot.order.by", "aggregateid, id", "-resend.confirm")
-	again.MustEnd(t, 0, "all events were sent again and acknowledged")
+	again.MustEnd(t, 0, "resend complete, all events are acknowledged")
 	w.await(t, 500)
 	w.stop()
 	if !strings.Contains(again.Stdout(), r.topics()[0]) || strings.Contains(again.Stdout(), r.topics()[1]) {

@@ -158,7 +158,7 @@ func TestWatchdogSeesOneHangingBroker(t *testing.T) {
 		}
 		return err
 	})
-	showsTheStall(t, p, "a broker has not answered")
+	showsTheStall(t, p, "one broker has not responded")
 	release()
 	r.arrive(t, rows)
 	p.AwaitReady(t)

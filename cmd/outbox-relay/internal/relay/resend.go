@@ -10,10 +10,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/queue"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // SelectResent makes the snapshot one of the rows that fit a condition. A table that is polled knows its
@@ -34,7 +39,7 @@ func (c *Config) SelectResent(ctx context.Context, where string) error {
 // moves nobody's progress, and its producer has an id of its own. confirm is told before how
 // many events go to which topic, those of which no record can be made under "", and may refuse.
 func (r *Relay) Resend(ctx context.Context, confirm func(topics map[string]int) error) error {
-	if err := r.greetRegistry(ctx); err != nil {
+	if err := r.checkRegistryAuth(ctx); err != nil {
 		return err
 	}
 	snap, err := start.Again(ctx, r.cfg.Replication)
@@ -52,15 +57,14 @@ func (r *Relay) Resend(ctx context.Context, confirm func(topics map[string]int) 
 	if err != nil || total == 0 {
 		return err
 	}
-	p := r.newReading(int64(total))
-	unacked, done, err := r.snapshot(ctx, snap, p)
+	replay := r.sources.Replay(snap, int64(total))
+	result, err := r.runSession(ctx, replay)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%d of %d events were sent again, and the next start begins with the first: %w", p.rows-unacked, total, err)
-	case !done:
-		return fmt.Errorf("%d of %d events were sent again, the last with the id %s, and the next start begins with the first: %w", p.rows, total, p.last, context.Cause(ctx))
+		return fmt.Errorf("%d of %d events were sent again, and the next start begins with the first: %w", result.acked, total, err)
+	case !replay.Complete():
+		return fmt.Errorf("%d of %d events were sent again, the last with the id %q, and the next start begins with the first: %w", result.acked, total, result.lastID, context.Cause(ctx))
 	}
-	p.finish("all events were sent again and acknowledged")
 	return nil
 }
 
@@ -68,29 +72,34 @@ func (r *Relay) Resend(ctx context.Context, confirm func(topics map[string]int) 
 // is sent.
 func (r *Relay) count(ctx context.Context, snap *start.Snapshot) (topics map[string]int, total int, err error) {
 	topics = make(map[string]int)
-	f := newFlow(uint64(snap.LSN()), r.cfg.Limits, r.cfg.Metrics.delays)
-	h := r.newSnapshotHandler(f, r.newReading(0))
-	h.wait = func(<-chan struct{}) error {
-		f.tally(topics)
-		return ctx.Err()
-	}
-	err = snap.Run(ctx, h)
-	h.finish()
-	f.tally(topics)
+	replay := r.sources.Replay(snap, 0)
+	defer replay.Close()
+	q, writer := queue.New(queue.Config{Limits: r.cfg.Limits, Start: replay.Info().Start})
+	handler := r.pipeline.NewHandler(pipeline.Feed{
+		Describe: func(rel *schema.Relation) error { return replay.Describe(ctx, rel) },
+		Wait: func(<-chan struct{}, replication.Handler) error {
+			countByTopic(q, topics)
+			return ctx.Err()
+		},
+	}, writer)
+	err = replay.Run(ctx, context.WithoutCancel(ctx), source.Consumer{Handler: handler})
+	writer.Close()
+	countByTopic(q, topics)
+	total, _ = q.Counts()
 	if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
 		err = replication.Configuration.Problem("condition", "%w; see the condition and the order that were given", err)
 	}
-	return topics, h.snapshot.rows, err
+	return topics, total, err
 }
 
-// tally takes the place of a producer: it counts what waits, by topic.
-func (f *flow) tally(topics map[string]int) {
-	dst := make([]*kafka.Message, 0, blockRecords)
-	for taken := f.Take(dst); len(taken) > 0; taken = f.Take(dst) {
+// countByTopic empties the queue in place of a producer.
+func countByTopic(q *queue.Queue, topics map[string]int) {
+	dst := make([]*kafka.Message, 0, 256)
+	for taken := q.Take(dst); len(taken) > 0; taken = q.Take(dst) {
 		for _, m := range taken {
 			topics[m.Topic]++
 		}
-		f.Acked(taken)
+		q.Acked(taken)
 	}
 }
 
@@ -101,7 +110,7 @@ const patience = 3 * time.Second
 // awaitStream waits until the relay that streams has sent what the snapshot has. Otherwise an
 // event could come here before its turn, and before older ones of its key.
 func (r *Relay) awaitStream(ctx context.Context, snap *start.Snapshot) error {
-	behind := logging.NewRepeated(r.log, "waiting for the relay that streams, which must send these events first", "the relay that streams has sent them")
+	behind := logging.NewRepeated(r.cfg.Log, "waiting for the relay that streams, which must send these events first", "the relay that streams has sent them")
 	for began := time.Now(); ; {
 		past, err := snap.Streamed(ctx, r.cfg.Replication.Slot)
 		if err != nil {
@@ -114,7 +123,7 @@ func (r *Relay) awaitStream(ctx context.Context, snap *start.Snapshot) error {
 		if time.Since(began) > patience {
 			behind.Failed(fmt.Errorf("slot %s is not confirmed to %s yet", r.cfg.Replication.Slot, snap.LSN()))
 		}
-		if err := await(ctx, time.After(100*time.Millisecond)); err != nil {
+		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/queue"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -90,7 +92,7 @@ func (r *rig) start(t *testing.T) *running {
 		t.Fatal(err)
 	}
 	config := r.relay
-	config.Metrics = relay.NewMetrics(run.reg, r.replication.Slot)
+	config.Metrics = health.NewMetrics(run.reg, r.replication.Slot, health.DefaultMaxTopics)
 	settings := r.kafka
 	settings.BootstrapServers = r.brokers
 	producer, err := kafka.New(settings, log, config.Metrics)
@@ -98,7 +100,7 @@ func (r *rig) start(t *testing.T) *running {
 		t.Fatal(err)
 	}
 	config.Replication, config.Router, config.Producer, config.Log = r.replication, route, producer, log
-	config.Limits = relay.Limits{Records: 1024, Bytes: 8 << 20}
+	config.Limits = queue.Limits{Records: 1024, Bytes: 8 << 20}
 	config.Mode, config.Polling = polling.Streams, &polling.Config{Name: r.replication.Slot, Progress: polling.DefaultProgress, Dial: config.Replication.Dial}
 	config.ReadyMaxAge = time.Minute
 	if config.ShutdownTimeout == 0 {
@@ -192,7 +194,7 @@ func (r *running) reach(t *testing.T, name string, value float64) {
 }
 
 // status waits until what the relay tells about itself is as it should be.
-func (r *running) status(t *testing.T, what string, is func(relay.Status) bool) (s relay.Status) {
+func (r *running) status(t *testing.T, what string, is func(health.Status) bool) (s health.Status) {
 	t.Helper()
 	until(t, what, func() bool {
 		s = r.Status()

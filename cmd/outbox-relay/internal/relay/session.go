@@ -3,286 +3,169 @@ package relay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/queue"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-var errProducerEnded = errors.New("the producer ended")
+var errProducerFailed = errors.New("the producer failed")
 
-// produce starts the producer on a flow. hard ends when cancel is called, when
-// the producer gives up, and shutdown.timeout after ctx: a stop drains first. wait
-// returns what the producer ended with.
-func (r *Relay) produce(ctx context.Context, f *flow) (hard context.Context, cancel context.CancelCauseFunc, wait func() error) {
-	hard, cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	unhook := context.AfterFunc(ctx, func() {
-		r.state.enter(PhaseStopping)
-		r.log.Info().Str("cause", context.Cause(ctx).Error()).Int("unacked", f.unacked()).Msg("stopping")
-		time.AfterFunc(r.cfg.ShutdownTimeout, func() { cancel(errShutdownTimeout) })
-	})
-	produced := make(chan error, 1)
-	source, stop := r.registered(hard, f)
-	go func() {
-		err := r.cfg.Producer.Run(hard, source)
-		stop()
-		if err != nil {
-			cancel(fmt.Errorf("%w: %w", errProducerEnded, err))
-		}
-		produced <- err
-	}()
-	return hard, cancel, func() error {
-		unhook()
-		return <-produced
-	}
+// session connects one source to the producer. Its queue ends with it, so nothing
+// that was read over a lost connection is sent later.
+type session struct {
+	cfg     *Config
+	source  source.Source
+	origin  pipeline.Origin
+	queue   *queue.Queue
+	writer  *queue.Writer
+	handler *pipeline.Handler
+	abort   context.CancelCauseFunc // ends the reader and the producer without draining
 }
 
-// relay runs reader and producer. The reader owns the source and runs here; when
-// either ends, the other is ended and waited for.
-func (r *Relay) relay(ctx context.Context, source Source, f *flow) error {
-	hard, cancel, wait := r.produce(ctx, f)
-	r.cut.Store(&cancel)
-	defer r.cut.Store(nil)
-	defer context.AfterFunc(ctx, func() { signal(r.outboxes.news) })() // it may stand before a row
-	h := r.newHandler(f)
-	h.ask = func(rel *schema.Relation) error { return source.Describe(hard, rel) }
-	h.wait = func(room <-chan struct{}) error { return source.Wait(hard, room, h) }
-	h.stopping = func() bool { return ctx.Err() != nil }
-	h.moved = r.recovery(source.Position())
-	if _, streams := source.(*replication.Stream); streams { // for other rows, advice to move the slot would skip events
-		h.slot = r.cfg.Replication.Slot
-	}
+// sessionResult counts the events that a session has read.
+type sessionResult struct {
+	acked   int
+	unacked int
+	lastID  string
+}
 
-	err := source.Run(hard, ctx, h)
-	if err == nil {
-		err = r.finish(hard, source, h)
+// runSession relays src until it ends or fails, and closes it. When stop is done, the
+// session has shutdown.timeout to drain.
+func (r *Relay) runSession(stop context.Context, src source.Source) (sessionResult, error) {
+	ctx, abort := context.WithCancelCause(context.WithoutCancel(stop))
+	defer abort(nil)
+	s := r.newSession(ctx, stop, src, abort)
+	r.monitor.SetQueue(s.queue)
+	defer r.monitor.SetQueue(nil)
+	if src.Info().Kind == source.KindSnapshot {
+		r.monitor.Enter(health.PhaseSnapshot)
 	} else {
-		r.deliver(err, cancel, source, h)
+		r.monitor.Enter(health.PhaseStreaming)
 	}
-	cancel(err)
-	if err != nil && !errors.Is(err, errProducerEnded) {
-		source.Close() //nolint:errcheck // a server that shuts down must not wait for the producer's last answers
+	defer context.AfterFunc(stop, func() {
+		_, unacked := s.queue.Counts()
+		r.monitor.Enter(health.PhaseStopping)
+		r.cfg.Log.Info().Str("cause", context.Cause(stop).Error()).Int("unacked", unacked).Msg("stopping")
+		r.catalog.Wake()
+		s.startShutdownTimer()
+	})()
+
+	err := s.run(ctx, stop)
+	s.writer.Close() // events that were never flushed are unacknowledged, too
+	acked, unacked := s.queue.Counts()
+	return sessionResult{acked: acked, unacked: unacked, lastID: s.handler.LastID()}, err
+}
+
+func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort context.CancelCauseFunc) *session {
+	info := src.Info()
+	origin := pipeline.Origin{Slot: info.Slot, Polled: info.Kind == source.KindPolling}
+	q, writer := queue.New(queue.Config{
+		Limits:     r.cfg.Limits,
+		Start:      info.Start,
+		Partitions: r.cfg.Producer.Partitions,
+		MaySend:    src.MaySend,
+		OnAck: func(done []*kafka.Message) {
+			now := time.Now()
+			r.monitor.Acked(done, now)
+			r.cfg.Tracer.Acked(done, now)
+		},
+	})
+	handler := r.pipeline.NewHandler(pipeline.Feed{
+		Origin:    origin,
+		Describe:  func(rel *schema.Relation) error { return src.Describe(ctx, rel) },
+		Wait:      func(ready <-chan struct{}, h replication.Handler) error { return src.Wait(ctx, ready, h) },
+		Delivered: src.Delivered,
+		Stopping:  stop.Done(),
+		Tick: func() {
+			q.WakeIfFenced()
+			if src.Progressed() {
+				r.history.progressed()
+			}
+		},
+	}, writer)
+	return &session{cfg: &r.cfg, source: src, origin: origin, queue: q, writer: writer, handler: handler, abort: abort}
+}
+
+// run reads on this goroutine and produces on another. A failure of either ends both.
+func (s *session) run(ctx, stop context.Context) error {
+	defer s.source.Close()
+	produced := make(chan error, 1)
+	go func() { produced <- s.produce(ctx) }()
+
+	err := s.read(ctx, stop)
+	s.abort(err)
+	if errors.Is(err, errProducerFailed) {
+		err = producerError(s.origin, <-produced)
+		s.salvage(ctx, false)
+		return err
 	}
-	if producerErr := wait(); producerErr != nil && errors.Is(err, errProducerEnded) {
-		err = brokerProblem(h.slot, producerErr)
-		r.farewell(source, h)
+	s.source.Close() // a server that is shutting down must not wait for the brokers' last responses
+	<-produced
+	return err
+}
+
+func (s *session) produce(ctx context.Context) error {
+	var records kafka.Source = s.queue
+	if s.cfg.Registry != nil {
+		var stopLookups func()
+		records, stopLookups = s.cfg.Registry.Source(ctx, s.queue, s.queue.Wake)
+		defer stopLookups()
+	}
+	err := s.cfg.Producer.Run(ctx, records)
+	if err != nil {
+		s.abort(errProducerFailed)
 	}
 	return err
 }
 
-// registered is the flow as the producer sees it: with the ids of the schemas filled in,
-// if there is a registry. stop follows the producer's end.
-func (r *Relay) registered(ctx context.Context, f *flow) (source kafka.Source, stop func()) {
-	if r.cfg.Registry == nil {
-		return f, func() {}
+// read runs the source, waits for the acknowledgements and confirms them.
+func (s *session) read(ctx, stop context.Context) error {
+	err := s.source.Run(ctx, stop, source.Consumer{Handler: s.handler, Delivery: s.queue, Abort: s.abort, Started: s.logStart})
+	if err == nil {
+		err = s.drain(ctx)
 	}
-	return r.cfg.Registry.Source(ctx, f, func() { signal(f.ready) })
-}
-
-// newFlow makes the flow of a session that begins at a position.
-func (r *Relay) newFlow(start uint64) *flow {
-	f := newFlow(start, r.cfg.Limits, r.cfg.Metrics.delays)
-	f.recent, f.trace, f.partitions = &r.recent, r.cfg.Tracer, r.cfg.Producer.Partitions
-	return f
-}
-
-// flowOf makes the flow of a source. What was polled goes to the brokers only while the
-// lease holds: a relay that was frozen must not send old events after another one has sent
-// new ones.
-func (r *Relay) flowOf(source Source) *flow {
-	f := r.newFlow(uint64(source.Position().Confirmed))
-	if leased, ok := source.(interface{ Leads() bool }); ok {
-		f.leads = leased.Leads
+	switch fatal := pipeline.IsFatal(err); {
+	case err == nil:
+		return s.source.Finish(context.WithoutCancel(ctx))
+	case errors.Is(err, errShutdownTimeout):
+		s.salvage(ctx, false)
+	case fatal || replication.ClassOf(err) == replication.Human:
+		// Earlier events must not stay in a slot that an operator may have to drop.
+		defer s.startShutdownTimer().Stop()
+		if err := s.drain(ctx); err != nil {
+			s.cfg.Log.Debug().Err(err).Msg("some events before the failure were not acknowledged")
+		}
+		s.salvage(ctx, !fatal)
 	}
-	return f
+	return err
 }
 
-// newHandler makes the reader's side of a flow.
-func (r *Relay) newHandler(f *flow) *handler {
-	return &handler{
-		writer: writer{flow: f, received: &r.received, blocked: r.cfg.Metrics.blocked},
-		tables: tables{cfg: &r.cfg, outboxes: r.outboxes, targets: make(map[*schema.Relation]*target)},
-		cfg:    &r.cfg, skip: r.skip, crossing: r.crossing, log: r.log, seldom: r.log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second}),
+func (s *session) logStart(fields func(*zerolog.Event)) {
+	s.cfg.Log.Info().Str("database", s.cfg.Database).Str("slot", s.cfg.Replication.Slot).Strs("brokers", s.cfg.Brokers).Func(fields).Msg("streaming")
+}
+
+func (s *session) startShutdownTimer() *time.Timer {
+	return time.AfterFunc(s.cfg.ShutdownTimeout, func() { s.abort(errShutdownTimeout) })
+}
+
+// drain closes the queue and waits until everything in it is acknowledged.
+func (s *session) drain(ctx context.Context) error {
+	s.writer.Close()
+	return s.source.Wait(ctx, s.queue.Drained(), s.handler)
+}
+
+// salvage confirms what a failed session has delivered. If that fails too, the only
+// cost is duplicates.
+func (s *session) salvage(ctx context.Context, broken bool) {
+	if err := s.source.Salvage(context.WithoutCancel(ctx), broken); err != nil {
+		s.cfg.Log.Debug().Err(err).Msg("cannot confirm the final position")
 	}
-}
-
-var errShutdownTimeout = errors.New("shutdown.timeout passed before everything was acknowledged; what was not is sent again at the next start")
-
-// finish waits for the acknowledgements after a stop, and confirms.
-func (r *Relay) finish(hard context.Context, source Source, h *handler) error {
-	h.finish()
-	err := h.wait(h.flow.drained)
-	if errors.Is(err, errShutdownTimeout) {
-		r.farewell(source, h)
-	}
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(hard), farewellTimeout)
-	defer cancel()
-	if err := source.Finish(ctx, h); err != nil {
-		return unconfirmed(err, h)
-	}
-	e := r.log.Info()
-	if s, ok := source.(*polling.Source); ok {
-		e.Strs("positions", s.Done())
-	} else {
-		e.Stringer("confirmed_lsn", h.Confirmed())
-	}
-	e.Msg("stopped, everything relayed is confirmed")
-	return nil
-}
-
-// deliver confirms what comes before an event that no restart gets past. It must not wait in
-// a slot that a person may have to drop.
-func (r *Relay) deliver(err error, cancel context.CancelCauseFunc, source Source, h *handler) {
-	switch {
-	case errors.As(err, new(*stuckError)):
-		r.drain(cancel, h)
-		r.farewell(source, h)
-	case replication.ClassOf(err) == replication.Human: // the server has ended the stream
-		r.drain(cancel, h)
-		source.Close() //nolint:errcheck // the slot must be free
-		ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
-		defer cancel()
-		r.tellUnconfirmed(start.Advance(ctx, &r.cfg.Replication.Config, h.Confirmed()))
-	}
-}
-
-// drain waits for what is under way, at most for shutdown.timeout. Nothing can follow it.
-func (r *Relay) drain(cancel context.CancelCauseFunc, h *handler) {
-	defer time.AfterFunc(r.cfg.ShutdownTimeout, func() { cancel(errShutdownTimeout) }).Stop()
-	h.finish()
-	if err := h.wait(h.flow.drained); err != nil {
-		r.log.Debug().Err(err).Msg("rows before the refused one were not all acknowledged")
-	}
-}
-
-// farewellTimeout bounds the last words to the server.
-const farewellTimeout = 3 * time.Second
-
-// farewell confirms what was acknowledged before an end with an error, so that
-// less is sent again. Its own failure changes nothing.
-func (r *Relay) farewell(source Source, h *handler) {
-	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
-	defer cancel()
-	r.tellUnconfirmed(source.Finish(ctx, h))
-}
-
-func (r *Relay) tellUnconfirmed(err error) {
-	if err != nil {
-		r.log.Debug().Err(err).Msg("last position was not confirmed")
-	}
-}
-
-// reporter logs what happens while a session opens, and what its source has to tell.
-type reporter struct{ *Relay }
-
-var (
-	_ start.Reporter   = reporter{}
-	_ polling.Reporter = leaseReporter{}
-)
-
-// SlotCreated implements start.Reporter.
-func (r reporter) SlotCreated(slot string, lsn pglogrepl.LSN, rows int64) {
-	r.cfg.Metrics.slotCreated.Inc()
-	e := r.log.Warn().Str("slot", slot).Stringer("lsn", lsn)
-	if rows >= 0 {
-		e = e.Int64("rows_before", rows)
-	}
-	e.Msg("replication slot created; rows committed before it are not relayed")
-}
-
-// SnapshotBegins implements start.Reporter.
-func (r reporter) SnapshotBegins(slot string, lsn pglogrepl.LSN, again bool) {
-	if !again {
-		r.cfg.Metrics.slotCreated.Inc()
-	}
-	r.log.Info().Str("slot", slot).Stringer("lsn", lsn).Bool("slot_is_older", again).Str("snapshot_mode", string(r.cfg.Replication.Snapshot)).
-		Msg("snapshot begins")
-}
-
-// WaitingForSlot implements start.Reporter.
-func (r reporter) WaitingForSlot(slot string, pid int32, application string) {
-	r.letIn = true
-	r.state.waitFor(pid, application)
-	err := fmt.Errorf("replication slot %q is active for pid %d (%s)", slot, pid, application)
-	r.held.Failed(err, func(e *zerolog.Event) { e.Int32("pid", pid).Str("application_name", application) })
-}
-
-// WaitingForTransaction implements start.Reporter.
-func (r reporter) WaitingForTransaction(pid int32, application, state string, age time.Duration) {
-	r.log.Warn().Int32("pid", pid).Str("application_name", application).Str("state", state).Stringer("age", age).
-		Msg("creating the replication slot waits for a running transaction")
-}
-
-// SlotMoved implements start.Reporter.
-func (r reporter) SlotMoved(slot string, from, to pglogrepl.LSN) {
-	r.log.Warn().Str("slot", slot).Stringer("from", from).Stringer("to", to).
-		Msg("the slot was moved by somebody else; events between the two positions were not relayed by this process")
-}
-
-// OrdinarySlot implements start.Reporter.
-func (r reporter) OrdinarySlot(slot, version string) {
-	r.log.Warn().Str("slot", slot).Str("version", version).
-		Msg("slot.failover has no effect before PostgreSQL 17: no standby keeps a copy of the slot, so a failover loses it")
-}
-
-// StandbyBehind implements start.Reporter.
-func (r reporter) StandbyBehind(_, message string) {
-	r.standby.Store(&standbyWait{time.Now(), message})
-	r.behind.Failed(errors.New(message))
-}
-
-// HistoryChanged implements start.Reporter.
-func (r reporter) HistoryChanged(before, now replication.Position) {
-	r.log.Warn().Str("system_id_before", before.SystemID).Int32("timeline_before", before.Timeline).
-		Str("system_id", now.SystemID).Int32("timeline", now.Timeline).
-		Msg("the server has another history than before; starting where its slot says")
-}
-
-// leaseReporter does the same where the table is polled.
-type leaseReporter struct{ reporter }
-
-// SnapshotBegins implements polling.Reporter.
-func (r leaseReporter) SnapshotBegins(table string) {
-	r.log.Info().Str("table", table).Msg("snapshot begins: the rows from before the set-up are relayed first")
-}
-
-// WaitingForLease implements polling.Reporter.
-func (r leaseReporter) WaitingForLease(owner string, left time.Duration) {
-	r.letIn = true
-	r.state.waitFor(0, owner)
-	r.leased.Failed(fmt.Errorf("%s has the lease", owner), func(e *zerolog.Event) { e.Str("owner", owner).Stringer("left", left.Round(time.Millisecond)) })
-}
-
-// TookOver implements polling.Reporter.
-func (r leaseReporter) TookOver(owner string) {
-	r.cfg.Metrics.takeovers.Inc()
-	r.log.Warn().Str("owner", owner).Msg("took over from a relay that had not given its lease back; what it had sent and not noted comes again")
-}
-
-// Vanished implements polling.Reporter.
-func (r leaseReporter) Vanished(table string, numbers int64) {
-	r.cfg.Metrics.vanished.Add(float64(numbers))
-	r.log.Error().Str("table", table).Int64("numbers", numbers).
-		Msg("transactions take positions in the outbox and leave no event: if the application deletes its events in the transaction that writes them, nobody can ever read them; " +
-			"let it leave them (outbox-pruner deletes what is relayed), or read the WAL: -mode replication")
-}
-
-// NumberedAnew implements polling.Reporter.
-func (r leaseReporter) NumberedAnew(table string, from int64) {
-	r.log.Warn().Str("table", table).Int64("from", from).Msg("the outbox was emptied and its positions begin again, as after TRUNCATE … RESTART IDENTITY; all events in it are sent")
-}
-
-// WaitingToLeave implements polling.Reporter.
-func (r reporter) WaitingToLeave(transactions int) {
-	r.leaving.Failed(fmt.Errorf("%d transactions that write to the outbox are still open or prepared", transactions))
 }

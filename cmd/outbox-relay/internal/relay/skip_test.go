@@ -6,18 +6,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // wayOut are the options that a stop names, as a shell understands them.
 func wayOut(t *testing.T, err error) []string {
 	t.Helper()
-	_, options, _ := strings.Cut(err.Error(), "by starting once with ")
-	options, _, _ = strings.Cut(options, "; or give the whole transaction up")
+	_, options, _ := strings.Cut(err.Error(), "restart once with:\n\t")
+	options, _, _ = strings.Cut(options, "\n")
 	out, failed := exec.Command("sh", "-c", `printf '%s\n' `+options).Output()
 	words := strings.Split(strings.TrimSpace(string(out)), "\n")
-	if failed != nil || len(words) != 4 || words[0] != "-skip.lsn" || words[2] != "-skip.id" {
+	if failed != nil || len(words) != 2 || words[0] != "-skip.lsn" {
 		t.Fatalf("no way out in %v (%v)", err, failed)
 	}
 	return words
@@ -33,20 +33,19 @@ func TestSkipAsTheStopSays(t *testing.T) {
 	err := run.wait(t)
 	wantProblem(t, err, replication.Human, "row 2 of transaction")
 	words := wayOut(t, err)
-	r.relay.Errors.Skip.Place, err = relay.ParsePlace(words[1])
+	r.relay.Errors.Skip.Place, err = pipeline.ParsePlace(words[1])
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.relay.Errors.Skip.ID = words[3]
 	run = r.start(t)
 	got := r.records(t, r.topic, 3) // the first came before the stop, and once more
 	run.stop(t)
 	wantTexts(t, got, "k a id=1", "k a id=1", "k c id=3")
-	run.log.await(t, "event skipped by hand")
+	run.log.await(t, "event skipped;")
 	if n := run.count(t, "outbox_relay_skipped_events_total"); n != 1 {
 		t.Errorf("%v events were skipped", n)
 	}
-	r.relay.Errors.Skip = relay.Skip{}
+	r.relay.Errors.Skip = pipeline.Skip{}
 	run = r.start(t)
 	run.streaming(t)
 	run.stop(t)
@@ -66,7 +65,7 @@ func TestSkipBeforeAnUnroutableRow(t *testing.T) {
 	err := run.wait(t)
 	_, lsn, _ := strings.Cut(err.Error(), "-skip.lsn '")
 	lsn, _, _ = strings.Cut(lsn, "#")
-	r.relay.Errors.Skip.Place, err = relay.ParsePlace(lsn + "#1")
+	r.relay.Errors.Skip.Place, err = pipeline.ParsePlace(lsn + "#1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,19 +76,7 @@ func TestSkipBeforeAnUnroutableRow(t *testing.T) {
 
 func wantNothingSkipped(t *testing.T, run *running) {
 	t.Helper()
-	if n := run.count(t, "outbox_relay_skipped_events_total"); n != 0 || strings.Contains(fmt.Sprint(run.log), "given up; take") {
+	if n := run.count(t, "outbox_relay_skipped_events_total"); n != 0 || strings.Contains(fmt.Sprint(run.log), "event skipped;") {
 		t.Errorf("%v events count as skipped, though nothing was given up:\n%s", n, run.log)
-	}
-}
-
-func TestParsePlace(t *testing.T) {
-	t.Parallel()
-	if got, err := relay.ParsePlace("16/B374D848#2"); err != nil || got.String() != "16/B374D848#2" {
-		t.Errorf("got %v, %v", got, err)
-	}
-	for _, text := range []string{"x", "0/A", "0/0#1", "0/A#", "0/A#0", "0/A#-1", "0/A#x", "#1", "/"} {
-		if got, err := relay.ParsePlace(text); err == nil {
-			t.Errorf("%q was taken for %v", text, got)
-		}
 	}
 }

@@ -1,10 +1,9 @@
 package relay_test
 
 import (
-	"context"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -17,8 +16,8 @@ func TestSnapshotTellsHowFarItIs(t *testing.T) {
 	startBroker := r.later(t)
 	r.replication.Snapshot = start.Initial
 	run := r.start(t)
-	p := run.status(t, "it is in the middle of a snapshot", func(p relay.Status) bool { return p.Progress != nil && p.Progress.Events > 0 })
-	if s := p.Progress; p.State != relay.PhaseSnapshot || s.Done != 1024.0/20_000 || s.Events != 1024 || s.EventsPerSecond <= 0 || s.SecondsLeft <= 0 || s.Since.IsZero() {
+	p := run.status(t, "it is in the middle of a snapshot", func(p health.Status) bool { return p.Progress != nil && p.Progress.Events > 0 })
+	if s := p.Progress; p.State != health.PhaseSnapshot || s.Done != 1024.0/20_000 || s.Events != 1024 || s.EventsPerSecond <= 0 || s.SecondsLeft <= 0 || s.Since.IsZero() {
 		t.Errorf("state %s, snapshot %+v", p.State, *s)
 	}
 	startBroker()
@@ -36,7 +35,7 @@ func TestPresentOfAStream(t *testing.T) {
 	run.streaming(t)
 	r.insert(t, "outbox", 1, 2, 3)
 	run.reach(t, "outbox_relay_events_total", 3)
-	p := run.status(t, "it streams", func(p relay.Status) bool { return p.Unacked.Events == 0 && p.State == relay.PhaseStreaming })
+	p := run.status(t, "it streams", func(p health.Status) bool { return p.Unacked.Events == 0 && p.State == health.PhaseStreaming })
 	if p.Kafka.Problem != "" || p.Progress != nil || !p.Kafka.Connected {
 		t.Errorf("got %+v", p)
 	}
@@ -63,22 +62,12 @@ func TestBacklogOfAStream(t *testing.T) {
 	r.db.Exec(t, `INSERT INTO outbox SELECT gen_random_uuid(), 'all', 'k', 'T', jsonb_build_object('pad', (SELECT string_agg(md5((i*1000+j)::text), '') FROM generate_series(1, 1000) j)) FROM generate_series(1, 1200) i`)
 	startBroker := r.later(t)
 	second := r.start(t)
-	watching, end := context.WithCancel(t.Context())
-	watched := make(chan struct{})
-	go func() {
-		second.Watch(watching)
-		close(watched)
-	}()
-	defer func() {
-		end()
-		<-watched
-	}()
-	p := second.status(t, "it is behind", func(p relay.Status) bool { return p.Progress != nil })
+	p := second.status(t, "it is behind", func(p health.Status) bool { return p.Progress != nil })
 	if p.Lag.ReceivedBytes < 32<<20 || p.Progress.Events != 0 {
 		t.Errorf("%d bytes, %+v", p.Lag.ReceivedBytes, *p.Progress)
 	}
 	startBroker()
-	second.status(t, "it has caught up", func(p relay.Status) bool { return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected })
+	second.status(t, "it has caught up", func(p health.Status) bool { return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected })
 	if n := second.count(t, "outbox_relay_events_total"); n != 1200 {
 		t.Errorf("%v events", n)
 	}

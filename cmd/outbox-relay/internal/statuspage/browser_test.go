@@ -13,7 +13,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 	"github.com/outbox-relay/outbox-relay/test/browser"
 )
 
@@ -62,19 +63,19 @@ func TestStatesInABrowser(t *testing.T) {
 	for _, test := range []struct {
 		image, title string
 		look         browser.Look
-		state        func(*relay.Status)
+		state        func(*health.Status)
 		bad          func(ago int) bool // seconds ago in which the relay was not ready
 		await        string
 	}{
-		{"status-light", "Streaming.", browser.Light, func(*relay.Status) {}, func(ago int) bool { return ago > 520 && ago < 560 },
+		{"status-light", "Streaming.", browser.Light, func(*health.Status) {}, func(ago int) bool { return ago > 520 && ago < 560 },
 			`document.querySelectorAll("#topics tr").length == 4 && Number(document.querySelector("#topics td.n").textContent) > 100`},
-		{"status-kafka-down", "Kafka does not answer.", browser.Light, func(v *relay.Status) { brokersGone(v, now.Add(-72*time.Second)) }, func(ago int) bool { return ago < 72 },
+		{"status-kafka-down", "Kafka does not answer.", browser.Light, func(v *health.Status) { brokersGone(v, now.Add(-72*time.Second)) }, func(ago int) bool { return ago < 72 },
 			`document.querySelector("#kafka .bad") !== null && document.querySelector("#log .warn") !== null`},
 		{"status-slot-lost", "The slot is lost.", browser.Dark, endedLost, nil,
 			`document.querySelector("#detail").textContent.includes("exit code 3") && document.querySelector("#reason").textContent.includes("when_needed")`},
-		{"status-snapshot", "Relaying a snapshot.", browser.Light, func(v *relay.Status) {
-			v.State, v.Ready = relay.PhaseSnapshot, false
-			v.Progress = &relay.Progress{Since: now.Add(-22 * time.Second), Events: 1_210_368, EventsPerSecond: 55_017, Done: 0.3, SecondsLeft: 50.7}
+		{"status-snapshot", "Relaying a snapshot.", browser.Light, func(v *health.Status) {
+			v.State, v.Ready = health.PhaseSnapshot, false
+			v.Progress = &source.Progress{Since: now.Add(-22 * time.Second), Events: 1_210_368, EventsPerSecond: 55_017, Done: 0.3, SecondsLeft: 50.7}
 		}, nil, `document.querySelector("#progress").value === 0.3`},
 	} {
 		t.Run(test.image, func(t *testing.T) {
@@ -156,7 +157,7 @@ func TestKeyboardInABrowser(t *testing.T) {
 func TestForeignTextInABrowser(t *testing.T) {
 	f := streamingRelay(time.Now())
 	const evil = `<img src=x onerror="window.evil=1">`
-	f.now.Topics, f.step = map[string]relay.Topic{evil: {Events: 1}}, nil
+	f.now.Topics, f.step = map[string]health.Topic{evil: {Events: 1}}, nil
 	f.now.Recent[0].ID, f.now.Recent[0].Topic = evil, evil
 	url, _ := serve(t, newPage(f))
 	tab := seen(t, url, "Streaming.")

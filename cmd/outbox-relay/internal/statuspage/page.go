@@ -19,7 +19,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 )
 
 var (
@@ -33,8 +33,8 @@ var (
 
 // Config is what the page shows. Everything must be set.
 type Config struct {
-	Status   func() relay.Status // must not wait
-	Log      *logging.Recent     // warnings and errors
+	Status   func() health.Status // must not wait
+	Log      *logging.Recent      // warnings and errors
 	Version  string
 	Slot     string
 	Database string // without a password
@@ -94,7 +94,7 @@ type answer struct {
 	Summary Words     `json:"summary"`
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started"`
-	relay.Status
+	health.Status
 	Warnings warnings `json:"warnings"`
 	Samples  []sample `json:"samples,omitempty"`
 }
@@ -136,9 +136,9 @@ type samples struct {
 	mu     sync.Mutex
 	ring   [kept]sample
 	count  int
-	asked  time.Time    // when a page last wanted samples
-	events uint64       // at the last sample, as the next
-	delays relay.Delays // of those events
+	asked  time.Time     // when a page last wanted samples
+	events uint64        // at the last sample, as the next
+	delays health.Delays // of those events
 }
 
 // Run takes a sample each second until ctx is done.
@@ -165,12 +165,12 @@ func (p *Page) Linger() {
 	}
 }
 
-func (s *samples) take(now time.Time, v relay.Status) {
+func (s *samples) take(now time.Time, v health.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	events := v.Acked()
 	x := sample{now.UnixMilli(), unknown, int64(events - s.events), unknown, 0}
-	if v.NotStreaming == "" || v.State == relay.PhaseSnapshot {
+	if v.NotStreaming == "" || v.State == health.PhaseSnapshot {
 		x[1] = lag(now, v.Unacked.Oldest, v.Delays.Events-s.delays.Events, v.Delays.Seconds-s.delays.Seconds).Microseconds()
 	}
 	if v.Lag != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -73,9 +73,9 @@ func TestOneSample(t *testing.T) {
 	f.step, f.oldest = nil, 0
 	var s samples
 	s.take(noon, f.Status())
-	f.set(func(v *relay.Status) { v.Topics["outbox.event.Order"] = relay.Topic{Events: 1_204_518} })
+	f.set(func(v *health.Status) { v.Topics["outbox.event.Order"] = health.Topic{Events: 1_204_518} })
 	s.take(noon.Add(time.Second), f.Status())
-	f.set(func(v *relay.Status) { v.Lag, v.Ready, v.NotStreaming = nil, false, "gone" })
+	f.set(func(v *health.Status) { v.Lag, v.Ready, v.NotStreaming = nil, false, "gone" })
 	s.take(noon.Add(2*time.Second), f.Status())
 	got := s.after(noon, noon.UnixMilli())
 	want := []sample{{noon.UnixMilli() + 1000, 14_000, 7, 23_068_672, 1}, {noon.UnixMilli() + 2000, unknown, 0, unknown, 0}}
@@ -109,7 +109,7 @@ func TestLastWords(t *testing.T) {
 func TestDocument(t *testing.T) {
 	t.Parallel()
 	f := streamingRelay(time.Now())
-	f.set(func(v *relay.Status) { v.Slot = `"><b>x` })
+	f.set(func(v *health.Status) { v.Slot = `"><b>x` })
 	url, _ := serve(t, newPage(f))
 	header, page := get(t, url)
 	for _, want := range []string{">sasl.password<", ">***<", "environment variable OUTBOX_RELAY_SASL_PASSWORD", "/etc/outbox-relay.conf:3", "4 of 6 are not at their default", "kafka-1:9092, kafka-2:9092"} {

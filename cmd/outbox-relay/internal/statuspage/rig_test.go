@@ -15,7 +15,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -24,20 +26,20 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // fake is a relay that says what a test wants.
 type fake struct {
 	mu     sync.Mutex
-	now    relay.Status
+	now    health.Status
 	step   map[string]uint64 // added to the topics each second
 	since  time.Time         // when the topics had the totals in now
 	oldest time.Duration     // age of the oldest event, as it stays
 }
 
-func (f *fake) Status() relay.Status {
+func (f *fake) Status() health.Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now
 	if f.oldest > 0 {
 		now.Unacked.Oldest = time.Now().Add(-f.oldest)
 	}
-	now.Topics = make(map[string]relay.Topic)
+	now.Topics = make(map[string]health.Topic)
 	for name, t := range f.now.Topics {
 		t.Events += uint64(time.Since(f.since).Seconds() * float64(f.step[name]))
 		now.Topics[name] = t
@@ -48,7 +50,7 @@ func (f *fake) Status() relay.Status {
 }
 
 // set changes what the relay says.
-func (f *fake) set(change func(*relay.Status)) {
+func (f *fake) set(change func(*health.Status)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(&f.now)
@@ -61,17 +63,20 @@ func streamingRelay(now time.Time) *fake {
 		oldest: 12 * time.Millisecond, since: now,
 		step: map[string]uint64{"outbox.event.Order": 412, "outbox.event.Payment": 208, "outbox.event.Shipment": 77, "outbox.event.Customer": 6},
 	}
-	f.now = relay.Status{
-		Course: relay.Course{State: relay.PhaseStreaming, Since: now.Add(-3 * time.Hour)}, Ready: true, Slot: "outbox_relay", Publication: "outbox_relay",
-		SystemID: "7423981204556127081", Timeline: 3, ReceivedLSN: "5/A2F00128", ConfirmedLSN: "5/A2EFFD60",
-		Catalog: relay.Catalog{Slot: "active", WALStatus: "reserved", SafeBytes: &safe}, LastReceived: now,
-		Lag:     &relay.Lag{ReceivedBytes: 0, ConfirmedBytes: 968, RetainedBytes: 23_068_672},
-		Unacked: relay.Unacked{Events: 3, Bytes: 91_000, LimitEvents: 65536, LimitBytes: 8 << 20},
-		Kafka:   relay.Kafka{Status: kafka.Status{Connected: true, LastAck: now, Requests: 1, InFlight: 3}},
-		Topics:  map[string]relay.Topic{"outbox.event.Order": {Events: 1_204_511}, "outbox.event.Payment": {Events: 618_220}, "outbox.event.Shipment": {Events: 240_118}, "outbox.event.Customer": {Events: 31_402}},
+	f.now = health.Status{
+		Session: health.Session{State: health.PhaseStreaming, Since: now.Add(-3 * time.Hour)}, Ready: true, At: now,
+		Status: source.Status{
+			Mode: polling.Streams, Slot: "outbox_relay", Publication: "outbox_relay",
+			SystemID: "7423981204556127081", Timeline: 3, ReceivedLSN: "5/A2F00128", ConfirmedLSN: "5/A2EFFD60",
+			Catalog: source.Catalog{Slot: "active", WALStatus: "reserved", SafeBytes: &safe}, LastReceived: now,
+			Lag: &source.Lag{ReceivedBytes: 0, ConfirmedBytes: 968, RetainedBytes: 23_068_672},
+		},
+		Unacked: health.Unacked{Events: 3, Bytes: 91_000, LimitEvents: 65536, LimitBytes: 8 << 20},
+		Kafka:   health.Kafka{Status: kafka.Status{Connected: true, LastAck: now, Requests: 1, InFlight: 3}},
+		Topics:  map[string]health.Topic{"outbox.event.Order": {Events: 1_204_511}, "outbox.event.Payment": {Events: 618_220}, "outbox.event.Shipment": {Events: 240_118}, "outbox.event.Customer": {Events: 31_402}},
 	}
 	for i, name := range []string{"Order", "Order", "Payment", "Order", "Shipment", "Payment", "Order", "Customer", "Order", "Payment", "Order", "Shipment", "Order", "Order", "Payment", "Order", "Order", "Payment"} {
-		f.now.Recent = append(f.now.Recent, relay.Event{
+		f.now.Recent = append(f.now.Recent, health.Event{
 			ID:    fmt.Sprintf("%08x-%04x-4%03x-a%03x-%012x", 0x59a42efd-i*0x1357bd, 0x91c4^i*77, 0x2f1+i, 0x7c1-i*9, 0x3fd20c6b91a7-int64(i)*0x2b4c8f1d3),
 			Topic: "outbox.event." + name, Acked: now.Add(-time.Duration(i) * 170 * time.Millisecond), Delay: time.Duration(9+i*7%13) * time.Millisecond,
 		})

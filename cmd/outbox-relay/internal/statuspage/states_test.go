@@ -9,29 +9,30 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
 
 // brokersGone is a relay that has had no answer from Kafka since then.
-func brokersGone(v *relay.Status, since time.Time) {
+func brokersGone(v *health.Status, since time.Time) {
 	const reason = "kafka-1:9092: dial tcp 10.0.4.17:9092: connect: connection refused"
-	v.Ready, v.Kafka = false, relay.Kafka{Problem: "the brokers are not reachable: " + reason, Status: kafka.Status{LastError: reason, RetryingSince: since, Queued: 4211}}
+	v.Ready, v.Kafka = false, health.Kafka{Problem: "the brokers are not reachable: " + reason, Status: kafka.Status{LastError: reason, RetryingSince: since, Queued: 4211}}
 	v.Unacked.Events, v.Unacked.Bytes = 4211, 8_310_000
 	v.Lag.ReceivedBytes, v.Lag.ConfirmedBytes, v.Lag.RetainedBytes = 12_900_000, 14_400_000, 49_283_072
 }
 
 // slotLost is a relay whose slot PostgreSQL has given up.
-func slotLost(v *relay.Status) {
-	v.State, v.Ready, v.NotStreaming, v.Lag, v.Unacked = relay.PhaseBackingOff, false, "not streaming", nil, relay.Unacked{}
+func slotLost(v *health.Status) {
+	v.State, v.Ready, v.NotStreaming, v.Lag, v.Unacked = health.PhaseBackingOff, false, "not streaming", nil, health.Unacked{}
 	v.Catalog.Slot, v.Catalog.WALStatus, v.Catalog.Lost = "lost", "lost", "wal_removed"
 }
 
 // ended is a relay that stopped because its slot was lost.
-func endedLost(v *relay.Status) {
+func endedLost(v *health.Status) {
 	slotLost(v)
-	v.State, v.ExitCode, v.LastReason = relay.PhaseEnded, 3, "slot_lost"
+	v.State, v.ExitCode, v.LastReason = health.PhaseEnded, 3, "slot_lost"
 	v.LastError = `replication slot "outbox_relay" is lost (wal_status is lost): PostgreSQL has removed WAL that was not relayed yet, ` +
 		`so events are missing in Kafka. Raise max_slot_wal_keep_size so that it does not happen again. A snapshot sends all rows of ` +
 		`the outbox table again; start once with -snapshot.mode when_needed; then let the application write events again whose rows were deleted`
@@ -48,25 +49,25 @@ func write(t *testing.T, recent *logging.Recent) {
 func TestWords(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 3, 1, 0, 2, 24, 0, time.UTC)
-	ended := func(code int) func(*relay.Status) {
-		return func(v *relay.Status) { v.State, v.ExitCode = relay.PhaseEnded, code }
+	ended := func(code int) func(*health.Status) {
+		return func(v *health.Status) { v.State, v.ExitCode = health.PhaseEnded, code }
 	}
 	tests := []struct {
 		name   string
-		change func(*relay.Status)
+		change func(*health.Status)
 		tone   Tone
 		title  string
 		detail string
 	}{
-		{"three on the way", func(v *relay.Status) { v.Unacked.Oldest = now.Add(-12 * time.Millisecond) }, Good, "Streaming.", "3 events on the way, oldest 12 ms."},
-		{"one", func(v *relay.Status) { v.Unacked.Events, v.Unacked.Oldest = 1, now.Add(-1500*time.Millisecond) }, Good, "Streaming.", "1 event on the way, for 1.5 s."},
-		{"none", func(v *relay.Status) { v.Unacked.Events = 0 }, Good, "Streaming.", "Every event has arrived."},
-		{"brokers gone", func(v *relay.Status) { brokersGone(v, now.Add(-72*time.Second)) }, Bad, "Kafka does not answer.", "Since 00:01:12 UTC, for 1 min 12 s. 4,211 events wait in memory, and 12.3 MB of WAL behind them in PostgreSQL."},
-		{"brokers silent", func(v *relay.Status) {
+		{"three on the way", func(v *health.Status) { v.Unacked.Oldest = now.Add(-12 * time.Millisecond) }, Good, "Streaming.", "3 events on the way, oldest 12 ms."},
+		{"one", func(v *health.Status) { v.Unacked.Events, v.Unacked.Oldest = 1, now.Add(-1500*time.Millisecond) }, Good, "Streaming.", "1 event on the way, for 1.5 s."},
+		{"none", func(v *health.Status) { v.Unacked.Events = 0 }, Good, "Streaming.", "Every event has arrived."},
+		{"brokers gone", func(v *health.Status) { brokersGone(v, now.Add(-72*time.Second)) }, Bad, "Kafka does not answer.", "Since 00:01:12 UTC, for 1 min 12 s. 4,211 events wait in memory, and 12.3 MB of WAL behind them in PostgreSQL."},
+		{"brokers silent", func(v *health.Status) {
 			brokersGone(v, now.Add(-72*time.Second))
 			v.Kafka.Connected, v.Lag, v.Unacked.Events = true, nil, 1
 		}, Bad, "Kafka does not acknowledge.", "Since 00:01:12 UTC, for 1 min 12 s. 1 event waits."},
-		{"registry gone", func(v *relay.Status) {
+		{"registry gone", func(v *health.Status) {
 			v.Kafka.Problem, v.Registry = "the schema registry has given no ids", &registry.Status{Failing: now.Add(-72 * time.Second)}
 		}, Bad, "The schema registry gives no ids.", "Since 00:01:12 UTC, for 1 min 12 s. 3 events wait."},
 		{"lost", slotLost, Bad, "The slot is lost.", "No more events can come from it."},
@@ -75,26 +76,26 @@ func TestWords(t *testing.T) {
 		{"configuration", ended(2), Bad, "Stopped.", "The relay stopped with exit code 2. The configuration must change; a restart alone does not help."},
 		{"broken off", ended(1), Bad, "Stopped.", "The relay stopped with exit code 1. Starting it again may help."},
 		{"stopped", ended(0), Wait, "Stopped.", "Everything that was read is acknowledged and confirmed. New events wait in the database."},
-		{"stopping", func(v *relay.Status) { v.State, v.Unacked.Events = relay.PhaseStopping, 2 }, Wait, "Stopping.", "2 events wait."},
-		{"spare", func(v *relay.Status) {
-			v.State, v.WaitingForPID, v.WaitingForApp = relay.PhaseWaitingForSlot, 4711, "outbox-relay@a"
+		{"stopping", func(v *health.Status) { v.State, v.Unacked.Events = health.PhaseStopping, 2 }, Wait, "Stopping.", "2 events wait."},
+		{"spare", func(v *health.Status) {
+			v.State, v.WaitingForPID, v.WaitingForApp = health.PhaseWaitingForSlot, 4711, "outbox-relay@a"
 		}, Wait, "Standing by.", "outbox-relay@a (pid 4711) relays the events. This relay takes over within seconds when that one ends."},
-		{"first connect", func(v *relay.Status) { v.State, v.NotStreaming = relay.PhaseConnecting, "refused" }, Wait, "Connecting to PostgreSQL.", "Events follow as soon as it answers."},
-		{"database gone", func(v *relay.Status) {
-			v.State, v.LostSince, v.LastError = relay.PhaseBackingOff, now.Add(-5*time.Second), "refused"
+		{"first connect", func(v *health.Status) { v.State, v.NotStreaming = health.PhaseConnecting, "refused" }, Wait, "Connecting to PostgreSQL.", "Events follow as soon as it answers."},
+		{"database gone", func(v *health.Status) {
+			v.State, v.LostSince, v.LastError = health.PhaseBackingOff, now.Add(-5*time.Second), "refused"
 		}, Bad, "No connection to PostgreSQL.", "Since 00:02:19 UTC, for 5.0 s. New events wait in the database."},
-		{"silent", func(v *relay.Status) { v.Ready, v.NotStreaming = false, "PostgreSQL has sent nothing for 9s" }, Bad, "PostgreSQL is silent.", "3 events wait."},
-		{"snapshot", func(v *relay.Status) {
-			v.State, v.Progress = relay.PhaseSnapshot, &relay.Progress{Events: 1_200_000, EventsPerSecond: 55_000, SecondsLeft: 50.9}
+		{"silent", func(v *health.Status) { v.Ready, v.NotStreaming = false, "PostgreSQL has sent nothing for 9s" }, Bad, "PostgreSQL is silent.", "3 events wait."},
+		{"snapshot", func(v *health.Status) {
+			v.State, v.Progress = health.PhaseSnapshot, &source.Progress{Events: 1_200_000, EventsPerSecond: 55_000, SecondsLeft: 50.9}
 		}, Wait, "Relaying a snapshot.", "1,200,000 events so far, 55,000 a second, about 50 s left."},
-		{"snapshot that begins", func(v *relay.Status) { v.State = relay.PhaseSnapshot }, Wait, "Relaying a snapshot.", ""},
-		{"backlog", func(v *relay.Status) {
-			v.Progress = &relay.Progress{Events: 900_000, EventsPerSecond: 30_000}
+		{"snapshot that begins", func(v *health.Status) { v.State = health.PhaseSnapshot }, Wait, "Relaying a snapshot.", ""},
+		{"backlog", func(v *health.Status) {
+			v.Progress = &source.Progress{Events: 900_000, EventsPerSecond: 30_000}
 		}, Wait, "Catching up.", "900,000 events so far, 30,000 a second."},
-		{"late", func(v *relay.Status) {
+		{"late", func(v *health.Status) {
 			v.Ready, v.NotReady, v.Unacked.Oldest = false, "the oldest unacknowledged event was committed 2m0s ago", now.Add(-2*time.Minute)
 		}, Bad, "Streaming late.", "3 events on the way, oldest 2 min 0 s."},
-		{"table not published", func(v *relay.Status) {
+		{"table not published", func(v *health.Status) {
 			v.Catalog.Tables, v.Unacked.Events = "publication does not carry it", 0
 		}, Bad, "Streaming, but new rows may not come.", "Every event has arrived."},
 	}

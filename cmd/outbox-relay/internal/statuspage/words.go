@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 )
 
 // Tone is how bad it is.
@@ -30,27 +31,27 @@ type Words struct {
 }
 
 // describe puts the state into words: what stops events first, then how they flow.
-func describe(v *relay.Status, now time.Time) Words {
+func describe(v *health.Status, now time.Time) Words {
 	switch {
-	case v.State == relay.PhaseEnded:
+	case v.State == health.PhaseEnded:
 		return ended(v)
-	case v.State == relay.PhaseStopping:
+	case v.State == health.PhaseStopping:
 		return Words{Tone: Wait, Title: "Stopping.", Detail: waitFor(v)}
 	case v.Catalog.Slot == "lost":
 		return slotGone(v)
-	case v.State == relay.PhaseWaitingForSlot:
+	case v.State == health.PhaseWaitingForSlot:
 		return spare(v)
-	case !v.LostSince.IsZero() && (v.State == relay.PhaseBackingOff || v.State == relay.PhaseConnecting):
+	case !v.LostSince.IsZero() && (v.State == health.PhaseBackingOff || v.State == health.PhaseConnecting):
 		return unconnected(v, now)
-	case v.State == relay.PhaseConnecting:
+	case v.State == health.PhaseConnecting:
 		return Words{Tone: Wait, Title: "Connecting to PostgreSQL.", Detail: "Events follow as soon as it answers."}
 	case v.RegistryDown():
 		return Words{Tone: Bad, Title: "The schema registry gives no ids.", Detail: since(v.Registry.Failing, now) + waitFor(v), Reason: v.Registry.LastError}
 	case v.Kafka.Problem != "":
 		return brokersDown(v, now)
-	case v.State == relay.PhaseSnapshot:
+	case v.State == health.PhaseSnapshot:
 		return advancing("Relaying a snapshot.", v.Progress)
-	case v.NotStreaming != "" && v.State == relay.PhaseStreaming:
+	case v.NotStreaming != "" && v.State == health.PhaseStreaming:
 		return Words{Tone: Bad, Title: "PostgreSQL is silent.", Detail: waitFor(v), Reason: v.NotStreaming}
 	}
 	return streaming(v, now)
@@ -62,7 +63,7 @@ var endings = map[string]string{
 }
 
 // ended is the last thing that the page says. The error says itself what to do.
-func ended(v *relay.Status) Words {
+func ended(v *health.Status) Words {
 	if v.ExitCode == daemon.OK {
 		return Words{Tone: Wait, Title: "Stopped.", Detail: "Everything that was read is acknowledged and confirmed. New events wait in the database."}
 	}
@@ -82,12 +83,12 @@ func ended(v *relay.Status) Words {
 const lostAdvice = "PostgreSQL has removed WAL that the slot still needed, so events may be missing in Kafka. " +
 	"To send all rows of the outbox table again, start the relay once with -snapshot.mode when_needed."
 
-func slotGone(v *relay.Status) Words {
+func slotGone(v *health.Status) Words {
 	return Words{Tone: Bad, Title: "The slot is lost.", Detail: "No more events can come from it.", Reason: v.Catalog.Lost, Advice: lostAdvice}
 }
 
 // spare is a relay that waits for another one's end.
-func spare(v *relay.Status) Words {
+func spare(v *health.Status) Words {
 	who := cmp.Or(v.WaitingForApp, "Another process")
 	if v.WaitingForPID != 0 {
 		who += fmt.Sprintf(" (pid %d)", v.WaitingForPID)
@@ -95,7 +96,7 @@ func spare(v *relay.Status) Words {
 	return Words{Tone: Wait, Title: "Standing by.", Detail: who + " relays the events. This relay takes over within seconds when that one ends."}
 }
 
-func unconnected(v *relay.Status, now time.Time) Words {
+func unconnected(v *health.Status, now time.Time) Words {
 	return Words{
 		Tone: Bad, Title: "No connection to PostgreSQL.", Reason: v.LastError,
 		Detail: since(v.LostSince, now) + "New events wait in the database.",
@@ -111,7 +112,7 @@ func since(t, now time.Time) string {
 }
 
 // brokersDown is about the brokers: since when, and what waits where.
-func brokersDown(v *relay.Status, now time.Time) Words {
+func brokersDown(v *health.Status, now time.Time) Words {
 	w := Words{Tone: Bad, Title: "Kafka does not answer.", Reason: v.Kafka.LastError, Advice: "Nothing is lost: PostgreSQL keeps the events until the brokers have acknowledged them."}
 	if v.Kafka.Connected {
 		w.Title = "Kafka does not acknowledge."
@@ -121,7 +122,7 @@ func brokersDown(v *relay.Status, now time.Time) Words {
 }
 
 // waitFor is what has not arrived yet.
-func waitFor(v *relay.Status) string {
+func waitFor(v *health.Status) string {
 	text := ""
 	switch n := v.Unacked.Events; n {
 	case 0:
@@ -138,7 +139,7 @@ func waitFor(v *relay.Status) string {
 }
 
 // advancing is about a snapshot or a backlog.
-func advancing(title string, p *relay.Progress) Words {
+func advancing(title string, p *source.Progress) Words {
 	w := Words{Tone: Wait, Title: title}
 	if p == nil { // it begins just now
 		return w
@@ -152,7 +153,7 @@ func advancing(title string, p *relay.Progress) Words {
 }
 
 // streaming is the ordinary case, with what darkens it.
-func streaming(v *relay.Status, now time.Time) Words {
+func streaming(v *health.Status, now time.Time) Words {
 	if v.Progress != nil {
 		return advancing("Catching up.", v.Progress)
 	}

@@ -1,0 +1,106 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+)
+
+const (
+	// maxSilence is how long PostgreSQL may send nothing. An idle source requests a
+	// response sooner than that.
+	maxSilence = 8 * time.Second
+	// retryGrace lets a partition leader election pass without affecting readiness.
+	retryGrace = 5 * time.Second
+)
+
+// Evaluate returns s with its readiness filled in. A relay is ready only while new
+// events would reach Kafka. It is a pure function, and the only rule behind /readyz.
+func Evaluate(s Status, maxAge time.Duration) Status {
+	s.NotStreaming, s.Kafka.Problem = s.readProblem(), s.sendProblem()
+	problems := []string{s.NotStreaming, s.HeldBack, s.Kafka.Problem}
+	if s.Unacked.Full && s.Kafka.Problem != "" {
+		problems = append(problems, fmt.Sprintf("the queue is full with %d unacknowledged events (max.queue.size, max.queue.size.in.bytes), "+
+			"so all topics are paused", s.Unacked.Events))
+	}
+	if age := s.age(s.Unacked.Oldest); age > maxAge {
+		problems = append(problems, fmt.Sprintf("the oldest unacknowledged event was committed %s ago (ready.max-age is %s)", age.Round(time.Millisecond), maxAge))
+	}
+	if s.Catalog.Tables != "" {
+		problems = append(problems, "new rows may not be relayed: "+s.Catalog.Tables)
+	}
+	s.NotReady = strings.Join(slices.DeleteFunc(problems, func(p string) bool { return p == "" }), "\n")
+	s.Ready = s.NotReady == ""
+	return s
+}
+
+// readProblem returns why no events are read from PostgreSQL, or "".
+func (s *Status) readProblem() string {
+	inactive := "not streaming"
+	if s.Mode == polling.Polls {
+		inactive = "not polling"
+	}
+	switch silence := s.age(s.LastReceived); {
+	case s.State == PhaseWaitingForSlot && s.WaitingForPID == 0:
+		return fmt.Sprintf("standby: waiting for the lease of %s, held by %s", s.Slot, s.WaitingForApp)
+	case s.State == PhaseWaitingForSlot:
+		return fmt.Sprintf("standby: waiting for replication slot %q, held by pid %d (%s)", s.Slot, s.WaitingForPID, s.WaitingForApp)
+	case s.State == PhaseSnapshot:
+		return "relaying a snapshot; new events follow after it"
+	case s.LastReceived.IsZero() && s.LastError != "" && (s.ExitCode != 0 || !s.LostSince.IsZero()):
+		return fmt.Sprintf("%s (%s): %s", inactive, s.State, s.LastError)
+	case s.LastReceived.IsZero(), s.State == PhaseStopping:
+		return fmt.Sprintf("%s (%s)", inactive, s.State)
+	case !s.LostSince.IsZero():
+		return "nothing has been relayed since the last failure: " + s.LastError
+	case silence > maxSilence:
+		return fmt.Sprintf("PostgreSQL has sent nothing for %s", silence.Round(time.Second))
+	}
+	return ""
+}
+
+// sendProblem returns why events do not reach Kafka, or "".
+func (s *Status) sendProblem() string {
+	if s.State != PhaseStreaming && s.State != PhaseSnapshot && s.State != PhaseStopping {
+		return "" // the producer runs only during a session
+	}
+	k := &s.Kafka
+	retrying, stalled, unanswered := s.age(k.RetryingSince), s.stalledFor(), s.age(k.OldestRequest)
+	switch {
+	case s.RegistryDown(): // first, because it also keeps the brokers from acknowledging
+		return fmt.Sprintf("the schema registry %s has been unavailable for %s: %s",
+			s.Registry.Registry, s.age(s.Registry.Failing).Round(time.Second), s.Registry.LastError)
+	case !k.Connected && k.LastError != "":
+		return "the brokers are not reachable: " + k.LastError
+	case !k.Connected:
+		return "no broker is connected"
+	case retrying > retryGrace:
+		return fmt.Sprintf("the brokers have not acknowledged for %s: %s", retrying.Round(time.Second), k.LastError)
+	case stalled > retryGrace:
+		problem := fmt.Sprintf("the brokers have acknowledged nothing for %s, and %d events are waiting", stalled.Round(time.Second), s.Unacked.Events)
+		if retrying > 0 {
+			problem += ": " + k.LastError
+		}
+		return problem
+	case unanswered > retryGrace:
+		return fmt.Sprintf("one broker has not responded for %s", unanswered.Round(time.Second))
+	}
+	return ""
+}
+
+// RegistryDown reports that events are waiting for the schema registry.
+func (s *Status) RegistryDown() bool {
+	return s.Registry != nil && s.age(s.Registry.Failing) > retryGrace
+}
+
+// stalledFor returns how long events have waited without any acknowledgement. While a
+// backlog drains, the events are old but the acknowledgements are recent.
+func (s *Status) stalledFor() time.Duration {
+	if s.Unacked.Events == 0 {
+		return 0
+	}
+	return s.age(slices.MaxFunc([]time.Time{s.Since, s.Kafka.LastAck, s.Unacked.Oldest}, time.Time.Compare))
+}

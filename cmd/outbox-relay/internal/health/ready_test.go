@@ -1,0 +1,53 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/router/registry"
+)
+
+func TestReadiness(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	stall := func(s *Status) { s.Unacked, s.Kafka.LastAck = Unacked{Events: 7, Oldest: ago(9)}, ago(9) }
+	tests := []struct {
+		name   string
+		change func(*Status)
+		want   []string // a part of each line of /readyz
+	}{
+		{"idle", func(s *Status) { s.Kafka.LastAck = ago(900) }, nil},
+		{"draining a backlog", func(s *Status) { s.Unacked = Unacked{Events: 7, Full: true, Oldest: ago(30)} }, nil},
+		{"leader election", func(s *Status) { s.Kafka.RetryingSince = ago(2) }, nil},
+		{"late", func(s *Status) { s.Unacked = Unacked{Events: 7, Oldest: ago(61)} }, []string{"ready.max-age"}},
+		{"stalled", stall, []string{"acknowledged nothing for 9s"}},
+		{"one broker hangs", func(s *Status) { s.Kafka.OldestRequest = ago(6) }, []string{"one broker"}},
+		{"blocked topic", func(s *Status) { s.Kafka.RetryingSince = ago(6) }, []string{"not acknowledged for 6s"}},
+		{"blocked topic fills the queue", func(s *Status) { s.Kafka.RetryingSince, s.Unacked.Full = ago(6), true }, []string{"not acknowledged", "all topics are paused"}},
+		{"registry outage", func(s *Status) {
+			stall(s)
+			s.Registry = &registry.Status{Failing: ago(9)}
+		}, []string{"schema registry"}},
+		{"standby", func(s *Status) { s.State, s.Kafka.Connected = PhaseWaitingForSlot, false }, []string{"standby: waiting for the lease"}},
+		{"poller connects", func(s *Status) { s.State, s.Mode, s.LastReceived = PhaseConnecting, polling.Polls, time.Time{} }, []string{"not polling"}},
+		{"reconnected without progress", func(s *Status) { s.LostSince = ago(1) }, []string{"since the last failure"}},
+		{"silent server", func(s *Status) { s.LastReceived = ago(9) }, []string{"sent nothing for 9s"}},
+		{"paused reader", func(s *Status) { s.HeldBack = "paused" }, []string{"paused"}},
+		{"unpublished table", func(s *Status) { s.Catalog.Tables = "unpublished" }, []string{"unpublished"}},
+		{"shutting down", func(s *Status) { s.State = PhaseStopping }, []string{"stopping"}},
+	}
+	for _, test := range tests {
+		s := Status{At: now, Session: Session{State: PhaseStreaming, Since: ago(3600)}}
+		s.LastReceived, s.Kafka.Status = now, kafka.Status{Connected: true, LastAck: now}
+		test.change(&s)
+		s = Evaluate(s, time.Minute)
+		if lines := slices.Collect(strings.Lines(s.NotReady)); s.Ready != (test.want == nil) || !slices.EqualFunc(lines, test.want, strings.Contains) {
+			t.Errorf("%s: ready is %t with %q, want %q", test.name, s.Ready, lines, test.want)
+		}
+	}
+}

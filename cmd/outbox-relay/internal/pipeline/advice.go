@@ -1,0 +1,99 @@
+package pipeline
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/cmd/internal/shell"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
+)
+
+// fatalError marks an error that a new session would run into again.
+type fatalError struct{ error }
+
+func (e *fatalError) Unwrap() error { return e.error }
+
+// Fatal marks err as one that no retry gets past. The source is still usable, so
+// earlier events can be delivered and confirmed.
+func Fatal(err error) error { return &fatalError{err} }
+
+// IsFatal reports whether err was marked by Fatal.
+func IsFatal(err error) bool { return errors.As(err, new(*fatalError)) }
+
+// Origin says how operators locate an event, and so which remedies an error may suggest.
+type Origin struct {
+	Slot   string // empty unless events are read from the WAL
+	Polled bool   // positions are values of the position column, not LSNs
+}
+
+func (o Origin) position(at pglogrepl.LSN) string {
+	if o.Polled {
+		return strconv.FormatUint(uint64(at), 10)
+	}
+	return at.String()
+}
+
+// Rejected returns the fatal error for a record that Kafka will never accept.
+func (o Origin) Rejected(record *kafka.RecordError) error {
+	m := record.Message
+	advice := o.eventAdvice(Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
+	return Fatal(replication.Human.Problem("record", "%w%s", record, advice))
+}
+
+// eventAdvice lists the remedies for an event that cannot be sent.
+func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
+	var advice string
+	if canDeadLetter {
+		advice = "\nTo send such events to a dead-letter topic, restart with:\n\t-errors.tolerance all -errors.deadletterqueue.topic.name TOPIC"
+	}
+	if flags := o.skipFlags(at, id); flags != "" {
+		advice += "\nTo skip this event, restart once with:\n\t" + flags
+	} else {
+		advice += "\nTo skip this event, exclude its row in the condition of -snapshot.where or -resend."
+	}
+	if o.Slot != "" && at.Row > 0 {
+		advice += "\nAlternatively, " + replication.GiveUpTransaction(o.Slot, at.LSN)
+	}
+	return advice
+}
+
+// maxSuggestedID is the length in bytes of the longest id that skipFlags prints.
+const maxSuggestedID = 64
+
+// skipFlags returns the flags that skip an event. An id is row data, and a log's
+// escaping can break shell quoting, so only ids that need no quoting are printed.
+func (o Origin) skipFlags(at Place, id []byte) string {
+	var flags []string
+	switch {
+	case at.Row == 0: // a snapshot row has no position
+	case o.Polled:
+		flags = append(flags, fmt.Sprintf("-skip.lsn '%s'", o.position(at.LSN)))
+	default:
+		flags = append(flags, fmt.Sprintf("-skip.lsn '%s'", at))
+	}
+	if len(id) <= maxSuggestedID && shell.Quote(string(id)) == string(id) {
+		flags = append(flags, "-skip.id "+string(id))
+	}
+	return strings.Join(flags, " ")
+}
+
+// missingColumnAdvice is the remedy for rows in the WAL that lack a required column.
+func (o Origin) missingColumnAdvice(err error) string {
+	switch {
+	case o.Slot == "":
+		return ""
+	case errors.As(err, new(*router.AdditionalMissingError)):
+		return ". If these rows were written before the column was added, restart with this option until they are relayed:" +
+			"\n\t-table.field.additional.missing ignore"
+	}
+	return ". If these rows were written while a required column was missing or unpublished, restoring the column does not repair them. " +
+		"In that case, drop the slot:\n\tSELECT pg_drop_replication_slot(" + replication.Literal(o.Slot) + ");" +
+		"\nUnless -slot.recover is set, then resend all rows of the table by restarting once with:\n\t-snapshot.mode when_needed"
+}

@@ -1,0 +1,64 @@
+package pipeline
+
+import (
+	"maps"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Relation implements replication.Handler. The definition replaces any earlier one.
+func (h *Handler) Relation(rel *schema.Relation) (wanted bool, err error) {
+	t, err := h.bind(rel)
+	if err != nil {
+		return false, err
+	}
+	maps.DeleteFunc(h.tables, func(known *schema.Relation, _ *table) bool { return known.OID == rel.OID })
+	h.lastRelation = nil
+	if t != nil {
+		h.tables[rel] = t
+	}
+	return t != nil, nil
+}
+
+// bind returns nil for a table whose rows are not wanted.
+func (h *Handler) bind(rel *schema.Relation) (*table, error) {
+	if !h.cfg.Tables.Match(rel.Namespace, rel.Name) {
+		return h.bindUnlisted(rel), nil
+	}
+	known := h.catalog.isOutbox(rel.OID)
+	if err := h.feed.Describe(rel); err != nil {
+		return nil, err
+	}
+	t, err := h.cfg.bindTable(rel)
+	if err == nil {
+		h.catalog.addOutbox(rel)
+		return t, nil
+	}
+	problem := replication.Configuration.Problem("table_columns", "%w%s", err, h.feed.missingColumnAdvice(err))
+	if known && h.feed.Slot == "" {
+		return nil, problem // a query sees the current definition, so a retry works once the table is fixed
+	}
+	return nil, Fatal(problem)
+}
+
+func (h *Handler) lookup(rel *schema.Relation) *table {
+	if rel != h.lastRelation {
+		h.lastRelation, h.lastTable = rel, h.tables[rel]
+	}
+	return h.lastTable
+}
+
+// tableForRow is lookup, but binds the table again if the row uses a new enum label.
+func (h *Handler) tableForRow(rel *schema.Relation, values []schema.Datum) (*table, error) {
+	t := h.lookup(rel)
+	if !t.learnEnumLabels(values) {
+		return t, nil
+	}
+	if _, err := h.Relation(rel); err != nil {
+		return nil, err
+	}
+	t = h.lookup(rel)
+	t.learnEnumLabels(values)
+	return t, nil
+}

@@ -1,0 +1,65 @@
+package pipeline
+
+import (
+	"errors"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// ErrStoppedWhilePaused ends a session that is shut down while the reader is paused.
+var ErrStoppedWhilePaused = errors.New("stopped at a row of a table that is not in table.include.list")
+
+// bindUnlisted returns nil for a table that cannot be an outbox, and otherwise a table
+// without a plan. The announcement alone must not pause the reader: a partition is
+// announced even if its rows are published under the name of its root.
+func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
+	if h.cfg.Tables.None || h.cfg.Tables.Excludes(rel.Namespace, rel.Name) {
+		return nil
+	}
+	if h.cfg.Routable(rel) != nil && !h.catalog.isOutbox(rel.OID) {
+		return nil
+	}
+	return &table{rel: rel}
+}
+
+// handleUnlistedRow ignores a row once the catalog shows that it is not an event.
+// Otherwise it pauses until an operator lists the table or unpublishes it.
+func (h *Handler) handleUnlistedRow(t *table) error {
+	row := unlistedRow{rel: t.rel, arrived: time.Now()}
+	if _, problem := h.catalog.classify(row); problem == nil && t.ignored {
+		return nil
+	}
+	if err := h.pauseAt(row); err != nil {
+		return err
+	}
+	t.ignored = true
+	h.cfg.Log.Warn().Stringer("table", t.rel).Str("lsn", h.feed.position(h.transaction.CommitLSN)).
+		Msg("ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one, otherwise remove it from the publication")
+	return nil
+}
+
+func (h *Handler) pauseAt(row unlistedRow) error {
+	h.catalog.setWaiting(&row)
+	defer h.catalog.setWaiting(nil)
+	h.writer.Flush()
+	for logged := ""; ; {
+		current, problem := h.catalog.classify(row)
+		if problem == nil && current {
+			return nil
+		}
+		if problem != nil && problem.Error() != logged {
+			logged = problem.Error()
+			h.cfg.Log.Error().Err(problem).Str("lsn", h.feed.position(h.transaction.CommitLSN)).Str("reason", "table_unnamed").
+				Msg("replication paused: published table is not in table.include.list")
+		}
+		select {
+		case <-h.feed.Stopping:
+			return Fatal(ErrStoppedWhilePaused)
+		default:
+		}
+		if err := h.feed.Wait(h.catalog.changed, h); err != nil {
+			return err
+		}
+	}
+}

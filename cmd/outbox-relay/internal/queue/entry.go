@@ -1,0 +1,61 @@
+package queue
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
+)
+
+// entry is the memory of one record. It never moves, and is reused after the record
+// is acknowledged.
+type entry struct {
+	unacked bool // guarded by the queue's lock
+	index   int  // in Queue.entries; guarded by the queue's lock
+	class   int  // size class of buffer
+	cost    int  // bytes that count against the limit
+
+	buffer        []byte
+	headers       []router.Header
+	aggregateType string
+	message       kafka.Message
+}
+
+const (
+	entryOverhead  = int(unsafe.Sizeof(entry{}))
+	headerOverhead = int(unsafe.Sizeof(router.Header{}))
+)
+
+// payloadSize returns the number of bytes that set copies.
+func payloadSize(rec *router.Record) int {
+	size := len(rec.Key) + len(rec.Value)
+	for i := range rec.Headers {
+		size += len(rec.Headers[i].Value)
+	}
+	return size
+}
+
+// set copies rec, which must fit the buffer.
+func (e *entry) set(rec *router.Record) {
+	e.buffer = e.buffer[:0]
+	e.headers = slices.Grow(e.headers[:0], len(rec.Headers))
+	m := &e.message
+	m.Topic, m.Partition, m.Timestamp = rec.Topic, rec.Partition, rec.Timestamp
+	m.KeySchema, m.ValueSchema = rec.KeySchema, rec.ValueSchema
+	m.Key, m.Value = e.copy(rec.Key), e.copy(rec.Value)
+	for _, h := range rec.Headers {
+		e.headers = append(e.headers, router.Header{Key: h.Key, Value: e.copy(h.Value)})
+	}
+	m.Headers = slices.Clip(e.headers)
+}
+
+// copy preserves the difference between null and empty.
+func (e *entry) copy(data []byte) []byte {
+	if data == nil {
+		return nil
+	}
+	start := len(e.buffer)
+	e.buffer = append(e.buffer, data...)
+	return slices.Clip(e.buffer[start:])
+}

@@ -1,0 +1,84 @@
+package source
+
+import (
+	"cmp"
+
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+)
+
+// SlotState is the condition of the replication slot.
+type SlotState int
+
+// The slot states.
+const (
+	SlotMissing SlotState = iota
+	SlotUsable
+	SlotLost // invalidated, or ahead of the server's WAL
+)
+
+// State is the input of the state machine. All that changes is stored in PostgreSQL
+// and changes atomically, so a crash or another relay's step only yields another State.
+type State struct {
+	Requested polling.Mode // -mode
+	Recover   bool         // -slot.recover
+
+	Recorded polling.Mode // in the progress row; polling.NoMode if there is none
+	Fresh    bool         // no relay has stored progress in the row yet
+	Slot     SlotState    // not queried without a progress row
+}
+
+// Current returns the mode in which the outbox is relayed now.
+func (s State) Current() polling.Mode { return cmp.Or(s.Recorded, s.Requested) }
+
+// Action is what the next session does.
+type Action string
+
+// The actions. Those that stream leave a missing or lost slot to start.Decide, which
+// never replaces one silently.
+const (
+	Stream              Action = "stream"
+	StreamAfterPolling  Action = "stream, and filter out the events that were polled"
+	StreamAndCheckpoint Action = "stream, and keep a recovery checkpoint"
+	SwitchToPolling     Action = "stream until polling can take over"
+	Poll                Action = "poll"
+	SwitchToReplication Action = "poll until a slot can take over"
+	CheckFirstStart     Action = "switch to replication only if a new slot is allowed"
+	Recover             Action = "switch to polling from the recovery checkpoint"
+	RequireSetup        Action = "fail, because recovery needs a progress row"
+)
+
+// Decide returns the next action. It is a pure function.
+func Decide(s State) Action {
+	if s.Current() == polling.Polls {
+		return decidePolling(s)
+	}
+	return decideStreaming(s)
+}
+
+func decidePolling(s State) Action {
+	switch {
+	case s.Requested == polling.Polls:
+		return Poll
+	case s.Fresh && s.Slot != SlotUsable:
+		// The setup SQL wrote this row, perhaps after a slot was lost. It does not prove
+		// that the older events were delivered.
+		return CheckFirstStart
+	}
+	return SwitchToReplication
+}
+
+func decideStreaming(s State) Action {
+	switch {
+	case s.Recorded == polling.NoMode && s.Recover:
+		return RequireSetup
+	case s.Recorded == polling.NoMode:
+		return Stream
+	case s.Recover && !s.Fresh && s.Slot != SlotUsable:
+		return Recover
+	case s.Requested == polling.Polls:
+		return SwitchToPolling
+	case s.Recover:
+		return StreamAndCheckpoint
+	}
+	return StreamAfterPolling
+}

@@ -1,0 +1,115 @@
+package source
+
+import (
+	"context"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// Observer counts the events of a Manager. It must be safe for concurrent use.
+type Observer interface {
+	SlotCreated()
+	LeaseTakenOver()
+	PositionsVanished(count int64)
+	SnapshotRowRead()
+}
+
+// Config configures a Manager.
+type Config struct {
+	Settings
+	Observer Observer
+	OnTables func(tables []start.Table, at time.Time) // receives the result of each catalog query
+	Log      zerolog.Logger
+
+	// OnStandby is called from Open while another relay holds the slot or, with pid 0, the lease.
+	OnStandby func(pid int32, name string)
+}
+
+// Manager opens one Source after another, and monitors the database meanwhile. Only
+// Status is safe for concurrent use.
+type Manager struct {
+	cfg    Config
+	board  *board
+	report *reporter
+	memory start.Memory
+
+	stopWatching func() // nil before the first Open
+}
+
+// NewManager returns a Manager. It does not connect.
+func NewManager(cfg Config) *Manager {
+	board := &board{view: view{mode: cfg.Mode}}
+	return &Manager{cfg: cfg, board: board, report: newReporter(cfg, board)}
+}
+
+// Close stops the monitoring.
+func (m *Manager) Close() {
+	if m.stopWatching != nil {
+		m.stopWatching()
+	}
+}
+
+// errStateChanged makes Open decide again.
+var errStateChanged = replication.Transient.Problem("lease_lost", "the mode in the progress table has changed")
+
+// standbyDelay lets the relay that completed a mode switch open the new source first.
+// During a rolling restart, the standby may still request the old mode.
+const standbyDelay = 500 * time.Millisecond
+
+// Open returns the next Source. It blocks while another relay is the leader.
+func (m *Manager) Open(ctx context.Context) (Source, error) {
+	state, err := m.cfg.Inspect(ctx)
+	if err != nil && m.cfg.Mode != polling.Polls && m.stopWatching == nil {
+		m.watch(ctx, m.cfg.Mode) // the slot retains WAL even if the progress table is unreadable
+	}
+	for err == nil {
+		m.watch(ctx, state.Current())
+		action := Decide(state)
+		src, openErr := m.perform(ctx, action)
+		if openErr == nil {
+			return src, nil
+		}
+		// Another relay may have changed the state meanwhile. The error counts only if the
+		// same action is still due.
+		if state, err = m.cfg.Inspect(ctx); err != nil || Decide(state) == action {
+			return nil, openErr
+		}
+		if m.report.isStandby() {
+			err = backoff.Sleep(ctx, standbyDelay)
+		}
+	}
+	return nil, err
+}
+
+func (m *Manager) perform(ctx context.Context, action Action) (Source, error) {
+	switch action {
+	case Poll, SwitchToReplication:
+		return m.openPoller(ctx, action)
+	case CheckFirstStart:
+		if err := m.checkFirstStart(ctx); err != nil {
+			return nil, err
+		}
+		return m.openPoller(ctx, action)
+	case RequireSetup:
+		return nil, replication.Configuration.Problem("polling_setup", "slot.recover: progress table %s has no row for %q; "+
+			"to get the setup SQL, run the same command with:\n\t-print-ddl", m.cfg.Polling.Progress, m.cfg.Polling.Name)
+	default:
+		return m.openSlot(ctx, action)
+	}
+}
+
+// checkFirstStart applies the rule for a missing slot as if there were no progress row.
+// It must come before polling, which would make the row look trustworthy.
+func (m *Manager) checkFirstStart(ctx context.Context) error {
+	facts, err := start.Look(ctx, m.cfg.Replication)
+	if err != nil {
+		return err
+	}
+	return start.Decide(&m.cfg.Replication, facts, &m.memory).Err
+}

@@ -1,0 +1,125 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// openPoller blocks until this relay holds the lease.
+func (m *Manager) openPoller(ctx context.Context, action Action) (Source, error) {
+	config := *m.cfg.Polling
+	if action != Poll {
+		// The switch creates its slot without a snapshot, so polling must take it.
+		config.Before = cmp.Or(m.cfg.Replication.Snapshot, start.NoData) != start.NoData
+	}
+	polled, err := polling.Open(ctx, config, leaseReporter{m.report})
+	if err != nil {
+		return nil, err
+	}
+	m.report.becameLeader("the lease is free")
+	m.memory.Position = replication.Position{} // it belongs to a slot that may be replaced
+	return &poller{Source: polled, settings: m.cfg.Settings, action: action, report: m.report}, nil
+}
+
+// poller is the Source that queries the outbox tables.
+type poller struct {
+	*polling.Source
+	settings Settings
+	action   Action
+	report   *reporter
+
+	consumer   Consumer
+	handedOver bool
+}
+
+func (p *poller) Info() Info { return Info{Kind: KindPolling, Start: uint64(p.Position().Confirmed)} }
+
+func (p *poller) Run(ctx, stop context.Context, c Consumer) error {
+	p.consumer = c
+	p.report.board.attach(p, c)
+	c.Started(func(e *zerolog.Event) { e.Str("mode", string(polling.Polls)) })
+	if p.action != Poll {
+		defer background(stop, p.switchToReplication)()
+	}
+	err := p.Source.Run(ctx, stop, c.Handler)
+	p.handedOver = stop.Err() == nil
+	return err
+}
+
+var slotRetry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 5 * time.Second}
+
+// switchToReplication creates the slot and requests the handover. Polling continues
+// for as long as that fails.
+func (p *poller) switchToReplication(ctx context.Context) {
+	for attempt := 1; ; attempt++ {
+		err := p.createSlot(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil {
+			p.HandOver()
+			return
+		}
+		p.report.switchBlocked(err)
+		if slotRetry.Wait(ctx, attempt) != nil {
+			return
+		}
+	}
+}
+
+// createSlot ensures that there is a slot and that it can be streamed.
+func (p *poller) createSlot(ctx context.Context) error {
+	if err := p.settings.dropLostSlot(ctx); err != nil {
+		return err
+	}
+	report := switchReporter{reporter: p.report, firstStart: p.action == CheckFirstStart}
+	session, err := start.Open(ctx, p.settings.AfterPolling(), new(start.Memory), report)
+	if err == nil {
+		session.Close()
+	}
+	return err
+}
+
+func (p *poller) Delivered(*schema.Relation, []schema.Datum, pglogrepl.LSN) (bool, error) {
+	return false, nil
+}
+
+// MaySend keeps a relay that was frozen beyond its lease from sending old events after
+// its successor has sent newer ones.
+func (p *poller) MaySend() bool { return p.Leads() }
+
+// Progressed is true because the poller ticks only after its queries have succeeded.
+func (p *poller) Progressed() bool { return true }
+
+func (p *poller) Finish(ctx context.Context) error {
+	if err := p.consumer.confirm(ctx, p.Source.Finish); err != nil {
+		return err
+	}
+	if p.handedOver {
+		p.report.modeChanged(polling.Streams)
+	} else {
+		p.report.log.Info().Strs("positions", p.Done()).Msg(stoppedMessage)
+	}
+	return nil
+}
+
+func (p *poller) Salvage(ctx context.Context, _ bool) error {
+	return p.consumer.confirm(ctx, p.Source.Finish)
+}
+
+func (p *poller) Close() {
+	p.report.board.detach()
+	p.report.closed(p.Source.Close())
+}
+
+func (p *poller) describe(status *Status) { status.LastReceived = p.LastReceived() }

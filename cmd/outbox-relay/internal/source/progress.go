@@ -1,0 +1,113 @@
+package source
+
+import (
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+// Progress describes a running snapshot, or the draining of a WAL backlog.
+type Progress struct {
+	Since           time.Time `json:"since"`
+	Events          uint64    `json:"events"` // read from a snapshot, or acknowledged of a backlog
+	EventsPerSecond float64   `json:"events_per_second"`
+	Done            float64   `json:"done,omitempty"`         // from 0 to 1; absent if unknown
+	SecondsLeft     float64   `json:"seconds_left,omitempty"` // at the average rate so far
+
+	ExpectedRows int64 `json:"-"` // estimated size of a snapshot
+	BytesLeft    int64 `json:"-"` // of a backlog
+}
+
+// progressMeter publishes and logs a Progress.
+type progressMeter struct {
+	Progress
+	log      zerolog.Logger
+	board    *board
+	loggedAt time.Time
+}
+
+func (p *progressMeter) start(initial Progress) {
+	p.Progress, p.loggedAt = initial, initial.Since
+	p.publish(&initial)
+}
+
+func (p *progressMeter) publish(progress *Progress) {
+	p.board.update(func(v *view) { v.progress = progress })
+}
+
+func (p *progressMeter) clear() { p.publish(nil) }
+
+// minDone is the fraction from which the remaining time can be estimated.
+const minDone = 0.001
+
+// update records the events so far and the completed fraction, or 0 if that is unknown.
+func (p *progressMeter) update(now time.Time, events uint64, done float64) {
+	seconds := max(now.Sub(p.Since), time.Millisecond).Seconds()
+	p.Events, p.EventsPerSecond = events, float64(events)/seconds
+	p.Done, p.SecondsLeft = 0, 0
+	if done >= minDone {
+		p.Done = min(done, 1)
+		p.SecondsLeft = seconds * (1 - p.Done) / p.Done
+	}
+	p.publish(new(p.Progress))
+}
+
+// logIfDue logs at intervals that grow with the elapsed time.
+func (p *progressMeter) logIfDue(now time.Time, message string) {
+	if interval := min(max(now.Sub(p.Since)/10, 10*time.Second), 5*time.Minute); now.Sub(p.loggedAt) >= interval {
+		p.logNow(now, message)
+	}
+}
+
+func (p *progressMeter) logNow(now time.Time, message string) {
+	p.loggedAt = now
+	e := p.log.Info().Uint64("events", p.Events).Int("events_per_second", int(p.EventsPerSecond)).Stringer("took", now.Sub(p.Since).Round(time.Millisecond))
+	if p.SecondsLeft >= 1 {
+		e = e.Stringer("time_left", time.Duration(p.SecondsLeft)*time.Second)
+	}
+	e.Msg(message)
+}
+
+const (
+	backlogStartBytes = 32 << 20 // two WAL segments: more than is ever in flight
+	backlogEndBytes   = 2 << 20
+	minLoggedBacklog  = 10 * time.Second
+)
+
+// backlogMeter tracks the draining of unread WAL.
+type backlogMeter struct {
+	progressMeter
+	initialEvents uint64
+	peakBytes     int64 // 0 while there is no backlog
+}
+
+// sample records the unread WAL and the number of events acknowledged so far.
+func (b *backlogMeter) sample(now time.Time, unread int64, events uint64) {
+	if b.peakBytes == 0 {
+		if unread < backlogStartBytes {
+			return
+		}
+		b.start(Progress{Since: now})
+		b.initialEvents = events
+	}
+	events -= b.initialEvents
+	advanced := events > b.Events
+	b.peakBytes, b.BytesLeft = max(b.peakBytes, unread), unread
+	b.update(now, events, 1-float64(unread)/float64(b.peakBytes))
+	switch {
+	case unread < backlogEndBytes:
+		if now.Sub(b.Since) >= minLoggedBacklog {
+			b.logNow(now, "caught up")
+		}
+		b.reset()
+	case advanced: // a stall is logged by whatever causes it
+		b.logIfDue(now, "catching up")
+	}
+}
+
+func (b *backlogMeter) reset() {
+	if b.peakBytes != 0 {
+		b.clear()
+		b.peakBytes = 0
+	}
+}

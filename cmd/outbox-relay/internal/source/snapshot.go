@@ -1,0 +1,151 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Snapshot is the Source that reads the existing rows of the outbox tables.
+type Snapshot struct {
+	snapshot *start.Snapshot
+	session  *start.Session // nil unless the snapshot precedes a stream
+	report   *reporter
+	progress progressMeter
+	rows     uint64
+	complete bool
+}
+
+// Replay returns a Source for a snapshot that the caller owns. It stores no progress.
+// expected is the number of rows, or 0 if that is unknown.
+func (m *Manager) Replay(snapshot *start.Snapshot, expected int64) *Snapshot {
+	return m.newSnapshot(snapshot, expected, nil)
+}
+
+func (m *Manager) newSnapshot(snapshot *start.Snapshot, expected int64, session *start.Session) *Snapshot {
+	s := &Snapshot{snapshot: snapshot, session: session, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
+	s.progress.start(Progress{Since: time.Now(), ExpectedRows: expected})
+	return s
+}
+
+// Info implements Source.
+func (s *Snapshot) Info() Info { return Info{Kind: KindSnapshot, Start: uint64(s.snapshot.LSN())} }
+
+var errSnapshotStopped = errors.New("stopped during a snapshot")
+
+// Run implements Source.
+func (s *Snapshot) Run(ctx, stop context.Context, c Consumer) error {
+	reading, endReading := context.WithCancelCause(ctx)
+	defer endReading(nil)
+	defer context.AfterFunc(stop, func() { endReading(errSnapshotStopped) })()
+	err := s.snapshot.Run(reading, snapshotHandler{Handler: c.Handler, onRow: s.countRow})
+	s.complete = err == nil
+	if errors.Is(err, errSnapshotStopped) {
+		return nil
+	}
+	return err
+}
+
+// Complete reports whether Run has read every row.
+func (s *Snapshot) Complete() bool { return s.complete }
+
+// snapshotHandler counts rows, and marks them as having no commit time.
+type snapshotHandler struct {
+	replication.Handler
+	onRow func()
+}
+
+func (h snapshotHandler) Begin(b replication.Begin) error {
+	b.CommitTime = time.Time{}
+	return h.Handler.Begin(b)
+}
+
+func (h snapshotHandler) Insert(rel *schema.Relation, values []schema.Datum) error {
+	err := h.Handler.Insert(rel, values)
+	if err == nil {
+		h.onRow()
+	}
+	return err
+}
+
+// progressRows is the number of rows between two progress updates.
+const progressRows = 1024
+
+func (s *Snapshot) countRow() {
+	s.report.observer.SnapshotRowRead()
+	s.rows++
+	if s.rows%progressRows != 0 {
+		return
+	}
+	now, done := time.Now(), 0.0
+	if expected := s.progress.ExpectedRows; expected > 0 {
+		done = float64(s.rows) / float64(expected)
+	}
+	s.progress.update(now, s.rows, done)
+	s.progress.logIfDue(now, "snapshot in progress")
+}
+
+// Describe implements Source. A snapshot's relations are already complete.
+func (s *Snapshot) Describe(context.Context, *schema.Relation) error { return nil }
+
+// Wait implements Source.
+func (s *Snapshot) Wait(ctx context.Context, ready <-chan struct{}, _ replication.Handler) error {
+	select {
+	case <-ready:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Delivered implements Source.
+func (s *Snapshot) Delivered(*schema.Relation, []schema.Datum, pglogrepl.LSN) (bool, error) {
+	return false, nil
+}
+
+// MaySend implements Source.
+func (s *Snapshot) MaySend() bool { return true }
+
+// Progressed implements Source. An interrupted snapshot starts over.
+func (s *Snapshot) Progressed() bool { return s.complete }
+
+// finishSnapshotTimeout bounds the recording of a complete snapshot.
+const finishSnapshotTimeout = 15 * time.Second
+
+// Finish implements Source.
+func (s *Snapshot) Finish(ctx context.Context) error {
+	message := "snapshot complete, all rows are acknowledged"
+	switch {
+	case !s.complete:
+		message = "snapshot interrupted; all rows read so far are acknowledged, and the next run starts over"
+	case s.session == nil:
+		message = "resend complete, all events are acknowledged"
+	default:
+		ctx, cancel := context.WithTimeout(ctx, finishSnapshotTimeout)
+		defer cancel()
+		if err := s.session.FinishSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	now := time.Now()
+	s.progress.update(now, s.rows, 1)
+	s.progress.logNow(now, message)
+	return nil
+}
+
+// Salvage implements Source. A partial snapshot has no position to store.
+func (s *Snapshot) Salvage(context.Context, bool) error { return nil }
+
+// Close implements Source.
+func (s *Snapshot) Close() {
+	s.progress.clear()
+	if s.session != nil {
+		s.session.Close()
+	}
+}

@@ -1,0 +1,165 @@
+package source
+
+import (
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// Status is the database side of /status.
+type Status struct {
+	Mode         polling.Mode `json:"mode"` // in effect now
+	Switch       *Switch      `json:"mode_switch,omitempty"`
+	Slot         string       `json:"slot"`
+	Publication  string       `json:"publication"`
+	SystemID     string       `json:"system_id,omitempty"`
+	Timeline     int32        `json:"timeline,omitempty"`
+	ReceivedLSN  string       `json:"received_lsn,omitempty"`
+	ConfirmedLSN string       `json:"confirmed_lsn,omitempty"`
+	LastReceived time.Time    `json:"last_received,omitzero"` // absent unless streaming or polling
+	HeldBack     string       `json:"held_back,omitempty"`    // why events do not flow although PostgreSQL responds
+	Catalog      Catalog      `json:"catalog"`
+	Lag          *Lag         `json:"lag,omitempty"`         // replication mode only
+	Polling      *Polling     `json:"polling,omitempty"`     // polling mode only
+	UnusedSlot   *SlotUsage   `json:"unused_slot,omitempty"` // polling mode only
+	Progress     *Progress    `json:"progress,omitempty"`
+}
+
+// Switch is a mode switch that has not completed.
+type Switch struct {
+	To      polling.Mode `json:"to"`
+	Blocked string       `json:"blocked,omitempty"`
+}
+
+// SlotLabel is the state of the slot in /status and in metrics.
+type SlotLabel string
+
+// The slot labels.
+const (
+	LabelActive   SlotLabel = "active"
+	LabelInactive SlotLabel = "inactive"
+	LabelLost     SlotLabel = "lost"
+	LabelMissing  SlotLabel = "missing"
+)
+
+// Catalog is the result of the latest query for the slot and the tables.
+type Catalog struct {
+	Slot      SlotLabel `json:"slot,omitempty"`
+	Lost      string    `json:"lost,omitempty"` // why the slot was invalidated
+	WALStatus string    `json:"wal_status,omitempty"`
+	SafeBytes *int64    `json:"safe_bytes,omitempty"` // absent without max_slot_wal_keep_size
+	Tables    string    `json:"tables,omitempty"`     // why new rows may not be relayed
+	Error     string    `json:"error,omitempty"`      // the query failed; the other fields are absent
+	SampledAt time.Time `json:"sampled_at,omitzero"`
+}
+
+// Lag is how far the slot is behind the server.
+type Lag struct {
+	ReceivedBytes  int64     `json:"received_bytes"`
+	ConfirmedBytes int64     `json:"confirmed_bytes"`
+	RetainedBytes  int64     `json:"retained_bytes"`
+	XminAge        int64     `json:"xmin_age"`
+	Seconds        float64   `json:"seconds"` // age of the oldest unacknowledged event; set by package health
+	SampledAt      time.Time `json:"sampled_at"`
+}
+
+// Polling is the backlog in the outbox tables.
+type Polling struct {
+	Leader string `json:"leader"`       // holder of the lease
+	Ready  int64  `json:"ready_events"` // positions that are allocated and not relayed
+	Gaps   int64  `json:"open_gaps"`    // of those, positions below a relayed event
+	Error  string `json:"error,omitempty"`
+}
+
+// Status returns the current state without blocking.
+func (m *Manager) Status() Status {
+	v := m.board.read()
+	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress}
+	if v.mode != m.cfg.Mode {
+		s.Switch = &Switch{To: m.cfg.Mode, Blocked: errorText(v.switchBlocked)}
+	}
+	if v.mode == polling.Polls {
+		v.describeTables(&s)
+	} else {
+		v.describePositions(&s)
+		v.describeSlot(&s)
+	}
+	if v.reader != nil {
+		v.reader.describe(&s)
+	}
+	return s
+}
+
+func (v *view) describeTables(s *Status) {
+	s.UnusedSlot = v.unusedSlot
+	sample := v.tableSample
+	if sample == nil {
+		return
+	}
+	s.Polling = &Polling{Leader: sample.Leader, Ready: sample.Waiting, Gaps: sample.Gaps, Error: errorText(sample.Err)}
+	if sample.At.After(v.openedAt) {
+		s.Catalog.Tables = errorText(sample.Setup)
+	}
+}
+
+func (v *view) describePositions(s *Status) {
+	var received, confirmed pglogrepl.LSN
+	if delivery := v.consumer.Delivery; delivery != nil {
+		confirmed, received = pglogrepl.LSN(delivery.Confirmed()), pglogrepl.LSN(delivery.Received())
+	}
+	s.ReceivedLSN, s.ConfirmedLSN = received.String(), confirmed.String()
+	if v.isHeldBack() {
+		s.HeldBack = heldBackMessage + ": " + v.heldBack
+	}
+}
+
+func (v *view) describeSlot(s *Status) {
+	sample := v.slotSample
+	if sample == nil {
+		return
+	}
+	if sample.Err != nil {
+		s.Catalog.Error = sample.Err.Error()
+		return
+	}
+	slot := sample.Slot()
+	s.Catalog.Slot, s.Catalog.SampledAt = slotLabel(slot), sample.At
+	if sample.At.After(v.openedAt) { // an older sample may predate the publication
+		s.Catalog.Tables = errorText(sample.Tables)
+	}
+	if slot == nil {
+		return
+	}
+	s.Catalog.Lost, _ = slot.Lost()
+	s.Catalog.WALStatus, s.Catalog.SafeBytes = slot.WALStatus, slot.SafeWALSize
+	s.Lag = &Lag{
+		ReceivedBytes:  v.unreadWAL(),
+		ConfirmedBytes: sample.Facts.Unconfirmed(),
+		RetainedBytes:  sample.Facts.Retained(),
+		XminAge:        slot.XminAge,
+		SampledAt:      sample.At,
+	}
+}
+
+func slotLabel(slot *start.Slot) SlotLabel {
+	_, lost := slot.Lost()
+	switch {
+	case slot == nil:
+		return LabelMissing
+	case lost:
+		return LabelLost
+	case slot.Active:
+		return LabelActive
+	}
+	return LabelInactive
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

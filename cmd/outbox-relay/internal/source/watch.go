@@ -1,0 +1,155 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+const (
+	sampleInterval = 5 * time.Second
+	// unusedSlotInterval is longer, because each check opens a connection.
+	unusedSlotInterval = 30 * time.Second
+)
+
+// watch monitors the database for the mode that is in effect, until Close. It uses a
+// separate connection, because a dead session cannot report its own state.
+func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
+	if m.stopWatching != nil && m.board.read().mode == mode {
+		return
+	}
+	m.Close()
+	m.board.update(func(v *view) { *v = view{mode: mode} })
+	task := m.watchSlot
+	if mode == polling.Polls {
+		task = m.watchTables
+	}
+	m.stopWatching = background(context.WithoutCancel(ctx), task)
+}
+
+func (m *Manager) watchTables(ctx context.Context) {
+	defer background(ctx, m.watchUnusedSlot)()
+	polling.Watch(ctx, *m.cfg.Polling, sampleInterval, func(sample polling.Sample) {
+		m.board.update(func(v *view) { v.tableSample = &sample })
+	})
+}
+
+// watchUnusedSlot reports a slot that exists in polling mode, because it fills the disk.
+func (m *Manager) watchUnusedSlot(ctx context.Context) {
+	for warned := false; ; {
+		usage, err := m.cfg.SlotUsage(ctx)
+		if err != nil {
+			m.cfg.Log.Debug().Err(err).Msg("cannot look up the slot")
+		}
+		m.board.update(func(v *view) { v.unusedSlot = usage })
+		if slot := m.cfg.Replication.Slot; usage != nil && !warned && m.cfg.Mode == polling.Polls {
+			warned = true
+			m.cfg.Log.Warn().Err(UnusedSlotError(slot)).Str("slot", slot).Msg("unused replication slot retains WAL")
+		}
+		if backoff.Sleep(ctx, unusedSlotInterval) != nil {
+			return
+		}
+	}
+}
+
+func (m *Manager) watchSlot(ctx context.Context) {
+	w := slotWatcher{cfg: m.cfg, report: m.report}
+	w.backlog.progressMeter = progressMeter{log: m.cfg.Log, board: m.board}
+	start.Watch(ctx, m.cfg.Replication, sampleInterval, w.observe)
+}
+
+// slotWatcher acts on the samples of the slot.
+type slotWatcher struct {
+	cfg     Config
+	report  *reporter
+	backlog backlogMeter
+
+	sessionStart  time.Time // of the session that backlog belongs to
+	tablesProblem string    // as last logged
+	shutdownSince time.Time
+	warnedSync    bool
+}
+
+func (w *slotWatcher) observe(sample start.Sample) {
+	w.report.board.update(func(v *view) { v.slotSample = &sample })
+	v := w.report.board.read()
+	if !v.isHeldBack() {
+		w.report.heldBackLog.Recovered()
+	}
+	w.yieldToShutdown(&v)
+	w.trackBacklog(&v)
+	if sample.Err != nil {
+		w.cfg.Log.Debug().Err(sample.Err).Msg("cannot look up the slot")
+		return
+	}
+	w.cfg.OnTables(sample.Facts.Tables, sample.At)
+	w.warnIfSynchronous(sample.Slot())
+	if v.reader != nil && sample.At.After(v.openedAt) {
+		w.logTablesProblem(sample.Tables)
+	}
+}
+
+func (w *slotWatcher) trackBacklog(v *view) {
+	measurable := v.reader != nil && v.slotSample.Slot() != nil
+	if !measurable || !v.openedAt.Equal(w.sessionStart) {
+		w.backlog.reset()
+	}
+	w.sessionStart = v.openedAt
+	if measurable {
+		acked, _ := v.consumer.Delivery.Counts()
+		w.backlog.sample(v.slotSample.At, v.unreadWAL(), uint64(acked))
+	}
+}
+
+// logTablesProblem logs when a problem of the publication or tables starts or ends.
+func (w *slotWatcher) logTablesProblem(err error) {
+	if errorText(err) == w.tablesProblem {
+		return
+	}
+	w.tablesProblem = errorText(err)
+	if err == nil {
+		w.cfg.Log.Info().Msg("new rows are relayed again; rows committed while the table was unpublished never reach the slot, so check them with -verify")
+		return
+	}
+	w.cfg.Log.Error().Err(err).Str("reason", replication.Reason(err)).Msg("new rows may not be relayed")
+}
+
+func (w *slotWatcher) warnIfSynchronous(slot *start.Slot) {
+	if slot == nil || slot.Sync == "" || slot.Sync == "async" || w.warnedSync {
+		return
+	}
+	w.warnedSync = true
+	w.cfg.Log.Warn().Str("sync_state", slot.Sync).Str("application_name", w.cfg.Replication.ApplicationName).
+		Msg("PostgreSQL counts the relay as a synchronous standby, so commits wait for Kafka; list only real standbys in synchronous_standby_names")
+}
+
+var errServerShutdown = errors.New("PostgreSQL is shutting down; disconnecting so that it does not wait for the relay")
+
+const (
+	sqlStateCannotConnectNow = "57P03"
+	// shutdownGrace lets an idle stream end by itself.
+	shutdownGrace = 2 * time.Second
+)
+
+// yieldToShutdown aborts the stream during a fast shutdown of the server, which waits
+// until all WAL is confirmed. With Kafka unavailable, it would wait forever.
+func (w *slotWatcher) yieldToShutdown(v *view) {
+	pgErr, ok := errors.AsType[*pgconn.PgError](v.slotSample.Err)
+	if !ok || pgErr.Code != sqlStateCannotConnectNow || v.reader == nil || v.slotSample.At.Before(v.openedAt) {
+		w.shutdownSince = time.Time{}
+		return
+	}
+	if w.shutdownSince.IsZero() {
+		w.shutdownSince = time.Now()
+	}
+	if _, unacked := v.consumer.Delivery.Counts(); unacked > 0 || time.Since(w.shutdownSince) >= shutdownGrace {
+		v.consumer.Abort(errServerShutdown)
+	}
+}
