@@ -29,8 +29,7 @@ type settings struct {
 	headers    bool         // extended.headers.enabled
 	maxTopics  int          // metrics.max-topics
 
-	compatibility  string // debezium.compatibility
-	dropSlotOnStop bool   // slot.drop.on.stop
+	compatibility string // debezium.compatibility
 
 	heartbeat heartbeatSettings
 	otel      otelSettings
@@ -105,6 +104,7 @@ func declare() (*options.Set, *settings) {
 	set.Rule(func() error { _, err := s.transforms(); return err })
 	set.Rule(func() error { return s.checkHeartbeat(set) }, "topic.prefix", "route.topic.regex", "route.topic.replacement")
 	set.Rule(s.imported.checkStrict)
+	set.Rule(s.checkDropSlot)
 	set.Rule(s.checkErrors, "errors.deadletterqueue.topic.name")
 	set.Rule(s.checkResend, "table.include.list")
 	set.Rule(s.unlessPrinting(func() error { return s.kafka.Validate() }), "bootstrap.servers")

@@ -31,7 +31,7 @@ func (s *settings) applyShard(set *options.Set) error {
 	switch {
 	case s.relay.Mode == polling.Polls || s.relay.Recover:
 		return errors.New("shard.count: -mode polling and -slot.recover do not support shards; migrate to one slot first (docs/sharding.md)")
-	case s.dropSlotOnStop:
+	case s.relay.DropSlotOnStop:
 		return errors.New("slot.drop.on.stop: it is not supported with shard.count, because all shards need their slots; remove it")
 	case config.PublishUpdates:
 		return errors.New("publication.publish.updates: it is not supported with shard.count, because an update could move a row to another shard; remove it")

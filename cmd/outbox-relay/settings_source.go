@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -32,6 +33,7 @@ func (s *settings) declareSlot(g *options.Group) {
 	g.String(&r.Slot, "slot.name", "outbox_relay", "replication `slot`")
 	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
 	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
+	g.Bool(&s.relay.DropSlotOnStop, "slot.drop.on.stop", false, "for tests: drop the slot after a graceful shutdown and recreate it at startup; events in between are lost")
 	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table")
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
@@ -64,6 +66,10 @@ func (s *settings) declareTables(g *options.Group) {
 	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required")
 	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
 	g.Bool(&s.router.MessageFieldsNull, "message.fields.null.include", false, "keep the null fields of logical messages")
+	options.Parsed(g, &s.relay.Errors.Unlisted, "table.unnamed.handling.mode", string(pipeline.UnlistedAuto),
+		"how to handle rows of a published table that looks like an outbox but is in no list: fail exits, warn ignores them, "+
+			"auto pauses if the publication names the table and warns otherwise",
+		word[pipeline.UnlistedMode], options.OneOf("auto", "fail", "warn"))
 	list(&s.relay.ExcludeColumns, "column.exclude.list", "", "`columns` to exclude, as regular expressions that match the full schema.table.column name")
 }
 
@@ -93,10 +99,19 @@ func (s *settings) checkPolling() error {
 	return nil
 }
 
+func (s *settings) checkDropSlot() error {
+	if s.relay.DropSlotOnStop && (s.relay.Mode == polling.Polls || s.relay.Recover) {
+		return errors.New("slot.drop.on.stop: it cannot be combined with -mode polling or -slot.recover; remove it")
+	}
+	return nil
+}
+
 // connection completes the slot's side with how to connect.
 func (s *settings) connection() start.Config {
 	config := s.relay.Replication
 	config.Connect = func() (*pgx.ConnConfig, error) { return s.database.Connect() }
+	config.CreateSlot = config.CreateSlot || s.relay.DropSlotOnStop
+	config.IgnoreUnlisted = s.relay.Errors.Unlisted == pipeline.UnlistedWarn
 	config.ApplicationName = postgres.ApplicationName(program)
 	return config
 }

@@ -27,6 +27,8 @@ type Config struct {
 	// PublishUpdates lets a publication that is made carry updates too: to Debezium
 	// one that changes a row's key is an event, and the others deserve a warning.
 	PublishUpdates bool
+	// IgnoreUnlisted accepts published tables that look like an outbox but are not in Tables.
+	IgnoreUnlisted bool
 
 	// Routable tells why rows of an outbox table, as the publication shows it, cannot be
 	// relayed; nil asks nobody. It is called from several goroutines.

@@ -270,7 +270,7 @@ func (j *judge) routable(t *Table) {
 
 // unnamed tells of a table that somebody added to the publication, and to no list.
 func (j *judge) unnamed(t *Table) error {
-	if j.cfg.Routable == nil || t.Relation == nil || j.cfg.Routable(t.Relation) != nil {
+	if j.cfg.IgnoreUnlisted || j.cfg.Routable == nil || t.Relation == nil || j.cfg.Routable(t.Relation) != nil {
 		return nil
 	}
 	return replication.Configuration.Problem("table_unnamed", "publication %q names %s, which has the columns of an outbox, and no list does: its first row will not be passed by; "+

@@ -45,6 +45,9 @@ type Security struct {
 	// SSLTruststorePassword and SSLKeystorePassword unlock JKS and PKCS#12 stores
 	// (ssl.truststore.password, ssl.keystore.password). They may be nil.
 	SSLTruststorePassword, SSLKeystorePassword func() (string, error)
+
+	// Deprecated: These have no effect. The type of a store is detected from its content.
+	SSLTruststoreType, SSLKeystoreType string
 }
 
 func (s Security) withDefaults() Security {

@@ -59,7 +59,7 @@ func TestParsePlace(t *testing.T) {
 	if got, err := pipeline.ParsePlace("16/B374D848#2"); err != nil || got.String() != "16/B374D848#2" {
 		t.Errorf("got %v, %v", got, err)
 	}
-	for _, text := range []string{"x", "0", "-1", "0/A", "0/0#1", "0/A#", "0/A#0", "0/A#-1", "0/A#x", "#1", "/"} {
+	for _, text := range []string{"x", "0", "-1", "0/Ax", "0/0#1", "0/A#", "0/A#0", "0/A#-1", "0/A#x", "#1", "/"} {
 		if got, err := pipeline.ParsePlace(text); err == nil {
 			t.Errorf("%q was accepted as %v", text, got)
 		}

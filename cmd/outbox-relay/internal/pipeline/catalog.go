@@ -25,6 +25,7 @@ type Catalog struct {
 type unlistedRow struct {
 	rel     *schema.Relation
 	arrived time.Time
+	mode    UnlistedMode
 }
 
 // NewCatalog returns an empty Catalog.
@@ -84,7 +85,7 @@ func (c *Catalog) classify(row unlistedRow) (current bool, problem error) {
 		problem = fmt.Errorf("outbox table %s has rows that were written when it was %s, %s", outbox, row.rel, listBoth)
 	case root != "":
 		problem = fmt.Errorf("outbox table %s has rows that were published under the name of its partition %s, %s", root, row.rel, listBoth)
-	case suspect:
+	case suspect && row.mode != UnlistedWarn:
 		problem = fmt.Errorf("published table %s has new rows and the columns of an outbox, but is not in table.include.list; "+
 			"add it if it is an outbox or a partition of one, otherwise remove it from the publication", row.rel)
 	}

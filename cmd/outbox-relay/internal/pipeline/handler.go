@@ -118,8 +118,8 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 	}
 	values = t.project(values, &t.newRow)
 	h.startEvent(event{table: t, values: values})
-	if h.skipper.matches(h.place(), h.event.id()) {
-		return nil
+	if skipped, err := h.skipper.matches(h.place(), h.event.id()); skipped || err != nil {
+		return err
 	}
 	now := time.Now().UnixMilli()
 	if before == nil {
@@ -145,9 +145,9 @@ func (h *Handler) Message(m replication.Message) error {
 	if err == nil {
 		id = h.record.ID()
 	}
-	switch {
-	case h.skipper.matches(h.place(), id):
-		return nil
+	switch skipped, skipErr := h.skipper.matches(h.place(), id); {
+	case skipped || skipErr != nil:
+		return skipErr
 	case err != nil:
 		return h.reject(messageFailure, fmt.Errorf("message %s with prefix %q: %w; "+
 			"if messages with this prefix are not events, remove it from message.prefix.include.list", m.LSN, m.Prefix, err))

@@ -28,6 +28,7 @@ type Errors struct {
 	DeadLetters    bool // errors.tolerance=all
 	FailUnexpanded bool // expand.json.failure=fail
 	Skip           Skip
+	Unlisted       UnlistedMode
 }
 
 // Bind returns the routing plan for a table.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Place locates an event: the commit LSN of its transaction and its number in that
@@ -19,7 +21,7 @@ type Place struct {
 
 func (p Place) String() string { return fmt.Sprintf("%s#%d", p.LSN, p.Row) }
 
-// ParsePlace parses the value of skip.lsn.
+// ParsePlace parses the value of skip.lsn. An LSN without a number gives Row 0: the only event of that transaction.
 func ParsePlace(text string) (Place, error) {
 	if text == "" {
 		return Place{}, nil
@@ -27,8 +29,11 @@ func ParsePlace(text string) (Place, error) {
 	if position, err := strconv.ParseUint(text, 10, 63); err == nil && position > 0 {
 		return Place{LSN: pglogrepl.LSN(position), Row: 1}, nil
 	}
-	position, number, _ := strings.Cut(text, "#")
+	position, number, numbered := strings.Cut(text, "#")
 	lsn, err := pglogrepl.ParseLSN(position)
+	if !numbered && err == nil && strings.Trim(position, "0123456789abcdefABCDEF") == "/" && lsn != 0 {
+		return Place{LSN: lsn}, nil
+	}
 	row, rowErr := strconv.Atoi(number)
 	if err != nil || rowErr != nil || lsn == 0 || row < 1 {
 		return Place{}, errors.New("must be an LSN and an event number, such as 16/B374D848#2, or in polling mode the position of a row")
@@ -62,12 +67,21 @@ func newSkipper(cfg *Config) *skipper {
 	return &skipper{Skip: cfg.Errors.Skip, log: cfg.Log, observer: cfg.Observer}
 }
 
-func (s *skipper) matches(at Place, id []byte) bool {
-	if s == nil || s.Place != (Place{}) && s.Place != at || s.ID != "" && s.ID != string(id) {
-		return false
+// matches fails if only a transaction was selected and it has a second event. Nothing of it is confirmed then.
+func (s *skipper) matches(at Place, id []byte) (bool, error) {
+	if s == nil || s.ID != "" && s.ID != string(id) {
+		return false, nil
+	}
+	anyRow := s.Row == 0 && s.LSN == at.LSN && at.Row > 0
+	if s.Place != (Place{}) && s.Place != at && !anyRow {
+		return false, nil
+	}
+	if anyRow && s.ID == "" && at.Row > 1 {
+		return false, Fatal(replication.Configuration.Problem("skip",
+			"nothing was skipped, because transaction %[1]s has several events; select one with -skip.lsn '%[1]s#N' or -skip.id", s.LSN))
 	}
 	s.matched, s.matchedID = at, string(id)
-	return true
+	return true, nil
 }
 
 // commit reports the skip at the end of the event's transaction. Until then, a later

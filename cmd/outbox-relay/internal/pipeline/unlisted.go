@@ -4,7 +4,18 @@ import (
 	"errors"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// UnlistedMode is table.unnamed.handling.mode. The zero value means UnlistedAuto.
+type UnlistedMode string
+
+// The ways to handle a row of a published table that looks like an outbox but is not listed.
+const (
+	UnlistedAuto UnlistedMode = "auto" // pause if the publication names the table, otherwise ignore the row
+	UnlistedFail UnlistedMode = "fail" // stop the relay
+	UnlistedWarn UnlistedMode = "warn" // ignore the row, unless the table is known to be a renamed outbox or a partition of one
 )
 
 // ErrStoppedWhilePaused ends a session that is shut down while the reader is paused.
@@ -26,7 +37,11 @@ func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
 // handleUnlistedRow ignores a row once the catalog shows that it is not an event.
 // Otherwise it pauses until an operator lists the table or unpublishes it.
 func (h *Handler) handleUnlistedRow(t *table) error {
-	row := unlistedRow{rel: t.rel, arrived: time.Now()}
+	if h.cfg.Errors.Unlisted == UnlistedFail {
+		return Fatal(replication.Configuration.Problem("table_unnamed", "published table %s has new rows and the columns of an outbox, "+
+			"and table.unnamed.handling.mode is fail; add the table to table.include.list, or set the mode to warn to ignore it", t.rel))
+	}
+	row := unlistedRow{rel: t.rel, arrived: time.Now(), mode: h.cfg.Errors.Unlisted}
 	if _, problem := h.catalog.classify(row); problem == nil && t.ignored {
 		return nil
 	}

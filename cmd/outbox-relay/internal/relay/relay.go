@@ -28,6 +28,7 @@ type Config struct {
 	Limits          queue.Limits
 	ReadyMaxAge     time.Duration // ready.max-age
 	ShutdownTimeout time.Duration // shutdown.timeout
+	DropSlotOnStop  bool          // slot.drop.on.stop
 	Tracer          *otlp.Tracer  // may be nil
 	Metrics         *health.Metrics
 	Log             zerolog.Logger
@@ -107,6 +108,9 @@ func (r *Relay) runNextSession(ctx context.Context) error {
 	}
 	result, err := r.runSession(ctx, src)
 	r.history.sessionEnded(src.Info().Kind, result, err)
+	if r.cfg.DropSlotOnStop && err == nil && ctx.Err() != nil && src.Info().Kind == source.KindStream {
+		r.dropSlot(ctx)
+	}
 	return err
 }
 
