@@ -1,0 +1,185 @@
+package upgrade_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// programs holds the paths of one version's binaries.
+type programs struct{ relay, pruner string }
+
+func released(t *testing.T, version release.Version) programs {
+	t.Helper()
+	return programs{relay: release.Relay(t, version), pruner: release.Pruner(t, version)}
+}
+
+func current(t *testing.T) programs {
+	t.Helper()
+	return programs{relay: proctest.Build(t, procs.RelayPackage), pruner: proctest.Build(t, modulePrefix+"cmd/outbox-pruner")}
+}
+
+func forEachRelease(t *testing.T, test func(*testing.T, release.Version)) {
+	for _, version := range release.All {
+		t.Run(string(version), func(t *testing.T) {
+			t.Parallel()
+			test(t, version)
+		})
+	}
+}
+
+const (
+	eventTopic     = "outbox.event.order"
+	heartbeatTopic = "__debezium-heartbeat.shop"
+)
+
+// deployment is a database with an outbox table, and a broker whose outages the test controls.
+type deployment struct {
+	*pgtest.DB
+	slot       string
+	bootstrap  string
+	brokerDown atomic.Bool
+}
+
+func newDeployment(t *testing.T) *deployment {
+	t.Helper()
+	const rowFilterMajor = 15
+	d := &deployment{DB: pgtest.CreateDB(t, pgtest.SharedSince(t, rowFilterMajor)), slot: "relay_" + strings.ToLower(rand.Text()[:12])}
+	if err := load.CreateTable(t.Context(), d.DSN); err != nil {
+		t.Fatal(err)
+	}
+	bootstrap, cluster := kafkatest.NewFake(t, 3, []string{eventTopic, heartbeatTopic})
+	d.bootstrap = bootstrap
+	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		if d.brokerDown.Load() {
+			return nil, errors.New("broker is down"), true
+		}
+		return nil, nil, false
+	})
+	return d
+}
+
+func (d *deployment) relay(t *testing.T, version programs, args ...string) *proctest.Relay {
+	t.Helper()
+	common := []string{"-database.url", d.DSN, "-slot.name", d.slot, "-bootstrap.servers", d.bootstrap}
+	return proctest.Launch(t, procs.Config{Path: version.relay, Args: append(common, args...)})
+}
+
+func (d *deployment) setUpPolling(t *testing.T, version programs) {
+	t.Helper()
+	if err := procs.SetUpPolling(t.Context(), version.relay, d.DSN, d.slot); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (d *deployment) slots(t *testing.T) []string {
+	t.Helper()
+	return pgtest.Lines(t, d.DB, `SELECT slot_name::text FROM pg_replication_slots WHERE database = current_database() ORDER BY 1`)
+}
+
+func (d *deployment) awaitTrue(t *testing.T, condition string) {
+	t.Helper()
+	conn := d.Connect(t)
+	wait.Until(t, proctest.Patience, condition, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, "SELECT 1 WHERE "+condition).Scan(nil)
+	})
+}
+
+// stop shuts down all running relays and waits until the server has released their slots.
+func (d *deployment) stop(t *testing.T, relays ...*proctest.Relay) {
+	t.Helper()
+	for _, relay := range relays {
+		relay.Stop(t)
+	}
+	d.awaitTrue(t, `NOT EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND active)`)
+}
+
+// writers commit events in the background, on few keys so that reordering shows.
+type writers struct {
+	load *load.Load
+	stop func()
+}
+
+func (d *deployment) startWriters(t *testing.T) writers {
+	t.Helper()
+	w := writers{load: load.New(load.Config{DSN: d.DSN, Writers: 2, MaxRows: 3, Keys: 20, AggregateTypes: []string{"order"}, RowsPerSecond: 200, Seed: 1})}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := w.load.Run(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	w.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(w.stop)
+	w.awaitMore(t)
+	return w
+}
+
+func (w writers) awaitMore(t *testing.T) {
+	t.Helper()
+	if err := w.load.WaitRows(wait.Context(t, proctest.Patience), w.load.Rows()+40); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// writeEvents commits a few dozen events.
+func (d *deployment) writeEvents(t *testing.T) {
+	t.Helper()
+	d.startWriters(t).stop()
+}
+
+// requireDelivered waits until every row of the outbox is in Kafka, and checks the order per key.
+func (d *deployment) requireDelivered(t *testing.T) judge.Report {
+	t.Helper()
+	ctx := wait.Context(t, proctest.Patience)
+	rows, err := load.ReadTable(ctx, d.DSN)
+	if err != nil || len(rows) == 0 {
+		t.Fatalf("read the outbox: %d rows, %v", len(rows), err)
+	}
+	consumer, err := judge.NewConsumer(judge.ConsumerConfig{Brokers: []string{d.bootstrap}, Topics: []string{eventTopic}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	err = errors.Join(consumer.WaitFor(ctx, rows), consumer.ReadAll(ctx))
+	report := judge.Judge(rows, consumer.Records())
+	if err := errors.Join(err, report.AtLeastOnce()); err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+func (d *deployment) requireDeliveredOnce(t *testing.T) {
+	t.Helper()
+	if err := d.requireDelivered(t).ExactlyOnce(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (d *deployment) requireSlots(t *testing.T, want ...string) {
+	t.Helper()
+	if got := d.slots(t); !slices.Equal(got, want) {
+		t.Fatalf("slots = %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,82 @@
+package upgrade_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+// upgradeUnderLoad follows the steps of docs/upgrading.md while the application writes.
+func upgradeUnderLoad(t *testing.T, d *deployment, old programs, args ...string) {
+	t.Helper()
+	next := current(t)
+	relay := d.relay(t, old, args...).Streaming(t)
+	writers := d.startWriters(t)
+	d.relay(t, next, append(args, "-check")...).MustEnd(t, 0)
+	d.stop(t, relay)
+	writers.awaitMore(t)
+	d.relay(t, next, args...).Streaming(t).AwaitReady(t)
+	writers.awaitMore(t)
+	writers.stop()
+	d.requireDeliveredOnce(t)
+}
+
+func TestUpgradeKeepsSlot(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, version release.Version) {
+		upgradeUnderLoad(t, newDeployment(t), released(t, version))
+	})
+}
+
+func TestUpgradeKeepsPollingProgress(t *testing.T) {
+	t.Parallel()
+	d, old := newDeployment(t), released(t, release.Second)
+	d.setUpPolling(t, old)
+	upgradeUnderLoad(t, d, old, "-mode=polling")
+}
+
+// The old relay checkpoints a gap for an open transaction, which commits after the upgrade.
+func TestUpgradeKeepsPollingGaps(t *testing.T) {
+	t.Parallel()
+	d, old := newDeployment(t), released(t, release.Second)
+	d.setUpPolling(t, old)
+	relay := d.relay(t, old, "-mode=polling").Streaming(t)
+	d.writeEvents(t)
+	slow := d.Connect(t)
+	if _, err := slow.Exec(t.Context(), `BEGIN; INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), 'order', 'slow', 'Placed', '{"version": 1}')`); err != nil {
+		t.Fatal(err)
+	}
+	d.writeEvents(t)
+	d.requireDelivered(t)
+	relay.Stop(t)
+
+	d.relay(t, current(t), "-mode=polling").Streaming(t)
+	d.writeEvents(t)
+	d.requireDelivered(t)
+	if _, err := slow.Exec(t.Context(), "COMMIT"); err != nil {
+		t.Fatal(err)
+	}
+	d.requireDeliveredOnce(t)
+}
+
+func TestUpgradeFinishesInterruptedSnapshot(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, version release.Version) {
+		d, old, next := newDeployment(t), released(t, version), current(t)
+		writers := d.startWriters(t)
+		d.brokerDown.Store(true)
+		relay := d.relay(t, old, "-snapshot.mode=initial")
+		relay.Await(t, 0, "snapshot begins")
+		relay.Kill(t)
+		d.requireSlots(t, d.slot, d.slot+"_snapshot")
+		writers.awaitMore(t)
+
+		d.brokerDown.Store(false)
+		d.relay(t, next, "-snapshot.mode=initial", "-snapshot.order.by=(payload->>'version')::bigint").Streaming(t)
+		writers.awaitMore(t)
+		writers.stop()
+		d.requireDelivered(t)
+		d.requireSlots(t, d.slot)
+	})
+}
