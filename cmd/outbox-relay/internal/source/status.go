@@ -25,6 +25,7 @@ type Status struct {
 	Lag          *Lag         `json:"lag,omitempty"`         // replication mode only
 	Polling      *Polling     `json:"polling,omitempty"`     // polling mode only
 	UnusedSlot   *SlotUsage   `json:"unused_slot,omitempty"` // polling mode only
+	Recovery     *Recovery    `json:"recovery,omitempty"`    // with slot.recover only
 	Progress     *Progress    `json:"progress,omitempty"`
 }
 
@@ -32,6 +33,15 @@ type Status struct {
 type Switch struct {
 	To      polling.Mode `json:"to"`
 	Blocked string       `json:"blocked,omitempty"`
+}
+
+// Recovery is the state of slot.recover.
+type Recovery struct {
+	CheckpointAt time.Time `json:"checkpoint_at,omitzero"` // when it last covered every committed event
+	Problem      string    `json:"problem,omitempty"`      // why a lost slot could not be recovered
+	Active       bool      `json:"active"`
+	LastCause    string    `json:"last_cause,omitempty"`
+	LastStarted  time.Time `json:"last_started,omitzero"`
 }
 
 // SlotLabel is the state of the slot in /status and in metrics.

@@ -54,6 +54,9 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 		m.cfg.Log.Info().Str("slot", m.cfg.Replication.Slot).Msg("no snapshot is due: the slot exists and has no unfinished snapshot")
 		return nil, ErrDone
 	}
+	if m.cfg.Replication.Snapshot == start.WhenNeeded && !m.memory.Snapshotted && m.memory.Position.SystemID == "" {
+		m.cfg.Log.Info().Msg("snapshot.mode when_needed takes no snapshot, because the slot is usable; to send existing rows, use -resend")
+	}
 	s := &stream{
 		Stream: session.Stream,
 		slot:   m.cfg.Replication.Config,
