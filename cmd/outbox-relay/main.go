@@ -74,6 +74,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, set *options.Set)
 		Slot: slot, Database: s.database.Name(), Brokers: s.kafka.BootstrapServers, Options: effective,
 	})
 	s.web.Ready, s.web.Status, s.web.FrontPage, s.web.Log = feed.Ready, page.Status, page, log
+	s.web.StatusEvents = page.ServeEvents
 	server := web.New(s.web, reg)
 	if err := server.Listen(ctx); err != nil {
 		return daemon.Configuration(err)

@@ -44,7 +44,7 @@ func TestWatchingARelay(t *testing.T) {
 
 	cluster.Close()
 	insert(2)
-	tab.Await(t, `document.querySelector("#title").textContent === "Kafka does not answer." && document.querySelector("#unacked").textContent === "1"`)
+	tab.Await(t, `document.querySelector("#title").textContent === "Kafka is unreachable." && document.querySelector("#unacked").textContent === "1"`)
 	tab.Await(t, `document.querySelector("#log .warn") !== null`)
 	audit(t, tab, "brokers gone")
 	if all := browser.Eval[string](t, tab, `document.documentElement.outerHTML`); strings.Contains(all, "payload\"") {

@@ -3,6 +3,7 @@ package buildinfo
 
 import (
 	"cmp"
+	"runtime"
 	"runtime/debug"
 	"strings"
 
@@ -20,6 +21,24 @@ func Version(stamped string) string {
 	return cmp.Or(strings.Trim(info.Main.Version, "()"), "devel") // Go's own word for none is (devel)
 }
 
+// revision returns the abbreviated commit, with "+" if the working tree was modified.
+func revision() string {
+	commit, modified := "unknown", ""
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return commit
+	}
+	for _, setting := range info.Settings {
+		switch {
+		case setting.Key == "vcs.revision":
+			commit = setting.Value[:min(12, len(setting.Value))]
+		case setting.Key == "vcs.modified" && setting.Value == "true":
+			modified = "+"
+		}
+	}
+	return commit + modified
+}
+
 // Registry returns a registry with what every program tells: Go's and the process's metrics, and NAMESPACE_build_info,
 // always 1, with the version as label.
 func Registry(namespace, version string) *prometheus.Registry {
@@ -27,8 +46,8 @@ func Registry(namespace, version string) *prometheus.Registry {
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace:   namespace,
 		Name:        "build_info",
-		Help:        "Always 1; the label names the build.",
-		ConstLabels: prometheus.Labels{"version": version},
+		Help:        "Always 1; the labels identify the build.",
+		ConstLabels: prometheus.Labels{"version": version, "revision": revision(), "goversion": runtime.Version()},
 	}, func() float64 { return 1 }))
 	return reg
 }

@@ -1,6 +1,7 @@
 package buildinfo_test
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 
@@ -21,9 +22,9 @@ func TestVersion(t *testing.T) {
 
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	want := `# HELP outbox_relay_build_info Always 1; the label names the build.
+	want := `# HELP outbox_relay_build_info Always 1; the labels identify the build.
 # TYPE outbox_relay_build_info gauge
-outbox_relay_build_info{version="1.2.0"} 1
+outbox_relay_build_info{goversion="` + runtime.Version() + `",revision="unknown",version="1.2.0"} 1
 `
 	if err := testutil.GatherAndCompare(buildinfo.Registry("outbox_relay", "1.2.0"), strings.NewReader(want), "outbox_relay_build_info"); err != nil {
 		t.Error(err)

@@ -34,6 +34,8 @@ type Config struct {
 	Ready func() error
 	// Status returns what /status shows as JSON.
 	Status func(*http.Request) any
+	// StatusEvents serves /status/events; nil for no such route.
+	StatusEvents http.HandlerFunc
 	// FrontPage is what is served at /; nil leads to /status.
 	FrontPage http.Handler
 
@@ -205,6 +207,9 @@ func routes(config Config, reg *prometheus.Registry) http.Handler {
 	mux.HandleFunc("GET /livez", live)
 	mux.HandleFunc("GET /readyz", ready(config.Ready))
 	mux.HandleFunc("GET /status", status(config.Status))
+	if config.StatusEvents != nil {
+		mux.Handle("GET /status/events", config.StatusEvents)
+	}
 	if config.FrontPage == nil {
 		config.FrontPage = http.RedirectHandler("/status", http.StatusFound)
 	}

@@ -69,10 +69,13 @@ func TestStatesInABrowser(t *testing.T) {
 	}{
 		{"status-light", "Streaming.", browser.Light, func(*health.Status) {}, func(ago int) bool { return ago > 520 && ago < 560 },
 			`document.querySelectorAll("#topics tr").length == 4 && Number(document.querySelector("#topics td.n").textContent) > 100`},
-		{"status-kafka-down", "Kafka does not answer.", browser.Light, func(v *health.Status) { brokersGone(v, now.Add(-72*time.Second)) }, func(ago int) bool { return ago < 72 },
+		{"status-kafka-down", "Kafka is unreachable.", browser.Light, func(v *health.Status) { brokersGone(v, now.Add(-72*time.Second)) }, func(ago int) bool { return ago < 72 },
 			`document.querySelector("#kafka .bad") !== null && document.querySelector("#log .warn") !== null`},
 		{"status-slot-lost", "The slot is lost.", browser.Dark, endedLost, nil,
 			`document.querySelector("#detail").textContent.includes("exit code 3") && document.querySelector("#reason").textContent.includes("when_needed")`},
+		{"status-polling", "Catching up.", browser.Light, pollingBacklog, nil,
+			`document.querySelector("#retained").textContent === "42,989" &&
+				!/slot|WAL/.test([...document.querySelectorAll("header, .tiles, #charts, #slot")].map((e) => e.textContent).join())`},
 		{"status-snapshot", "Relaying a snapshot.", browser.Light, func(v *health.Status) {
 			v.State, v.Ready = health.PhaseSnapshot, false
 			v.Progress = &source.Progress{Since: now.Add(-22 * time.Second), Events: 1_210_368, EventsPerSecond: 55_017, Done: 0.3, SecondsLeft: 50.7}
@@ -125,7 +128,7 @@ func TestKeyboardInABrowser(t *testing.T) {
 		tab.Press(t, kb.PageDown)
 	}
 	spoken := browser.Eval[string](t, tab, `document.querySelector("#charts").getAttribute("aria-valuetext")`)
-	if !strings.Contains(spoken, "lag") || !strings.Contains(spoken, "not ready") || !strings.Contains(spoken, "of WAL kept") {
+	if !strings.Contains(spoken, "lag") || !strings.Contains(spoken, "not ready") || !strings.Contains(spoken, "Retained WAL") {
 		t.Errorf("five minutes back it says %q", spoken)
 	}
 	shot(t, tab, "status-moment", browser.Light, false)
@@ -195,8 +198,8 @@ func TestAwayAndBackInABrowser(t *testing.T) {
 	tab.Go(t, strings.Replace(url, "http://", "http://ops:s3cret@", 1))
 	tab.Await(t, `document.querySelector("#title").textContent === "Streaming." && document.querySelector("#lag").textContent !== "–"`)
 	away.Store(true)
-	tab.Await(t, `document.querySelector("#title").textContent === "No answer from the relay."`)
-	if got := text(t, tab, "#detail"); !strings.Contains(got, "It last said: Streaming.") {
+	tab.Await(t, `document.querySelector("#title").textContent === "The relay is not responding."`)
+	if got := text(t, tab, "#detail"); !strings.Contains(got, "Last known state: Streaming.") {
 		t.Errorf("got %q", got)
 	}
 	for _, problem := range browser.Audit(t, tab) {

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
@@ -49,6 +50,9 @@ type Page struct {
 	html    []byte
 	began   time.Time
 	samples samples
+
+	subscribers atomic.Int32  // of /status/events
+	stopped     chan struct{} // closed when Run returns
 }
 
 // New makes a page. It starts nothing.
@@ -69,7 +73,7 @@ func New(cfg Config) *Page {
 	if err != nil {
 		panic("statuspage: " + err.Error()) // the template and what it is given are ours
 	}
-	return &Page{cfg: cfg, html: html.Bytes(), began: time.Now()}
+	return &Page{cfg: cfg, html: html.Bytes(), began: time.Now(), stopped: make(chan struct{})}
 }
 
 // policy lets the page load its own style and script, told by their hashes, and ask the relay; nothing else.
@@ -95,6 +99,7 @@ type answer struct {
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started"`
 	health.Status
+	legacyFields
 	Warnings warnings `json:"warnings"`
 	Samples  []sample `json:"samples,omitempty"`
 }
@@ -114,6 +119,7 @@ func (p *Page) Status(r *http.Request) any {
 	if since, err := strconv.ParseInt(r.FormValue("since"), 10, 64); err == nil {
 		a.Samples = p.samples.after(now, since)
 	}
+	a.legacyFields = newLegacyFields(&a.Status)
 	a.Summary = describe(&a.Status, now)
 	return a
 }
@@ -128,8 +134,8 @@ const (
 )
 
 // sample is a line of numbers: its time in milliseconds since 1970, the lag in microseconds, events acknowledged since the
-// sample before, bytes of WAL that the server keeps, and 1 if the relay was ready.
-type sample [5]int64
+// sample before, bytes of WAL that the server keeps, 1 if the relay was ready, and the backlog in a polled table.
+type sample [6]int64
 
 // samples remembers how the relay was.
 type samples struct {
@@ -143,6 +149,7 @@ type samples struct {
 
 // Run takes a sample each second until ctx is done.
 func (p *Page) Run(ctx context.Context) {
+	defer close(p.stopped)
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for now := time.Now(); ; {
@@ -169,7 +176,7 @@ func (s *samples) take(now time.Time, v health.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	events := v.Acked()
-	x := sample{now.UnixMilli(), unknown, int64(events - s.events), unknown, 0}
+	x := sample{now.UnixMilli(), unknown, int64(events - s.events), unknown, 0, unknown}
 	if v.NotStreaming == "" || v.State == health.PhaseSnapshot {
 		x[1] = lag(now, v.Unacked.Oldest, v.Delays.Events-s.delays.Events, v.Delays.Seconds-s.delays.Seconds).Microseconds()
 	}
@@ -178,6 +185,9 @@ func (s *samples) take(now time.Time, v health.Status) {
 	}
 	if v.Ready {
 		x[4] = 1
+	}
+	if v.Polling != nil && v.Polling.Error == "" {
+		x[5] = v.Polling.Ready
 	}
 	s.add(x)
 	s.events, s.delays = events, v.Delays
@@ -198,6 +208,16 @@ func lag(now, oldest time.Time, events uint64, seconds float64) (late time.Durat
 func (s *samples) add(x sample) {
 	s.ring[s.count%kept] = x
 	s.count++
+}
+
+// latest returns up to n of the newest samples, oldest first.
+func (s *samples) latest(n int) (out []sample) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := max(0, s.count-min(n, kept)); i < s.count; i++ {
+		out = append(out, s.ring[i%kept])
+	}
+	return out
 }
 
 // after returns the samples from behind a time, oldest first, and remembers that a page wants them.

@@ -78,7 +78,7 @@ func TestOneSample(t *testing.T) {
 	f.set(func(v *health.Status) { v.Lag, v.Ready, v.NotStreaming = nil, false, "gone" })
 	s.take(noon.Add(2*time.Second), f.Status())
 	got := s.after(noon, noon.UnixMilli())
-	want := []sample{{noon.UnixMilli() + 1000, 14_000, 7, 23_068_672, 1}, {noon.UnixMilli() + 2000, unknown, 0, unknown, 0}}
+	want := []sample{{noon.UnixMilli() + 1000, 14_000, 7, 23_068_672, 1, unknown}, {noon.UnixMilli() + 2000, unknown, 0, unknown, 0, unknown}}
 	if len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -112,7 +112,7 @@ func TestDocument(t *testing.T) {
 	f.set(func(v *health.Status) { v.Slot = `"><b>x` })
 	url, _ := serve(t, newPage(f))
 	header, page := get(t, url)
-	for _, want := range []string{">sasl.password<", ">***<", "environment variable OUTBOX_RELAY_SASL_PASSWORD", "/etc/outbox-relay.conf:3", "4 of 6 are not at their default", "kafka-1:9092, kafka-2:9092"} {
+	for _, want := range []string{">sasl.password<", ">***<", "environment variable OUTBOX_RELAY_SASL_PASSWORD", "/etc/outbox-relay.conf:3", "4 of 6 are set", "kafka-1:9092, kafka-2:9092"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("no %q", want)
 		}

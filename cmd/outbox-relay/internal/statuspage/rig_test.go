@@ -135,6 +135,7 @@ func serve(t *testing.T, p *Page, middle ...func(http.Handler) http.Handler) (ur
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", p)
+	mux.HandleFunc("GET /status/events", p.ServeEvents)
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
 		if err := json.NewEncoder(w).Encode(p.Status(r)); err != nil {
 			t.Error(err)

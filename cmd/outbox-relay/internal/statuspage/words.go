@@ -3,12 +3,12 @@ package statuspage
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // Tone is how bad it is.
@@ -37,22 +37,24 @@ func describe(v *health.Status, now time.Time) Words {
 		return ended(v)
 	case v.State == health.PhaseStopping:
 		return Words{Tone: Wait, Title: "Stopping.", Detail: waitFor(v)}
-	case v.Catalog.Slot == "lost":
+	case v.Catalog.Slot == source.LabelLost && v.Recovery == nil:
 		return slotGone(v)
 	case v.State == health.PhaseWaitingForSlot:
 		return spare(v)
 	case !v.LostSince.IsZero() && (v.State == health.PhaseBackingOff || v.State == health.PhaseConnecting):
 		return unconnected(v, now)
 	case v.State == health.PhaseConnecting:
-		return Words{Tone: Wait, Title: "Connecting to PostgreSQL.", Detail: "Events follow as soon as it answers."}
+		return Words{Tone: Wait, Title: "Connecting to PostgreSQL.", Detail: "No events are relayed until the connection is established."}
 	case v.RegistryDown():
-		return Words{Tone: Bad, Title: "The schema registry gives no ids.", Detail: since(v.Registry.Failing, now) + waitFor(v), Reason: v.Registry.LastError}
+		return Words{Tone: Bad, Title: "The schema registry is unavailable.", Detail: since(v.Registry.Failing, now) + waitFor(v), Reason: v.Registry.LastError}
 	case v.Kafka.Problem != "":
 		return brokersDown(v, now)
 	case v.State == health.PhaseSnapshot:
 		return advancing("Relaying a snapshot.", v.Progress)
+	case !v.LostSince.IsZero():
+		return Words{Tone: Wait, Title: "Resuming after a failure.", Detail: waitFor(v), Reason: v.LastError}
 	case v.NotStreaming != "" && v.State == health.PhaseStreaming:
-		return Words{Tone: Bad, Title: "PostgreSQL is silent.", Detail: waitFor(v), Reason: v.NotStreaming}
+		return Words{Tone: Bad, Title: "PostgreSQL is not responding.", Detail: waitFor(v), Reason: v.NotStreaming}
 	}
 	return streaming(v, now)
 }
@@ -67,12 +69,14 @@ func ended(v *health.Status) Words {
 	if v.ExitCode == daemon.OK {
 		return Words{Tone: Wait, Title: "Stopped.", Detail: "Everything that was read is acknowledged and confirmed. New events wait in the database."}
 	}
-	advice := "Starting it again may help."
+	advice := "A restart may help."
 	switch v.ExitCode {
 	case daemon.Config:
 		advice = "The configuration must change; a restart alone does not help."
+	case daemon.Repeats:
+		advice = "Unconfirmed events are sent again after the restart."
 	case daemon.Human:
-		advice = "A restart does not help: a person must decide."
+		advice = "Manual intervention is required."
 	}
 	return Words{
 		Tone: Bad, Title: cmp.Or(endings[v.LastReason], "Stopped."), Reason: v.LastError,
@@ -81,10 +85,10 @@ func ended(v *health.Status) Words {
 }
 
 const lostAdvice = "PostgreSQL has removed WAL that the slot still needed, so events may be missing in Kafka. " +
-	"To send all rows of the outbox table again, start the relay once with -snapshot.mode when_needed."
+	"Follow the runbook entry OutboxRelaySlotLost."
 
 func slotGone(v *health.Status) Words {
-	return Words{Tone: Bad, Title: "The slot is lost.", Detail: "No more events can come from it.", Reason: v.Catalog.Lost, Advice: lostAdvice}
+	return Words{Tone: Bad, Title: "The slot is lost.", Detail: "It can no longer be read.", Reason: v.Catalog.Lost, Advice: lostAdvice}
 }
 
 // spare is a relay that waits for another one's end.
@@ -93,7 +97,7 @@ func spare(v *health.Status) Words {
 	if v.WaitingForPID != 0 {
 		who += fmt.Sprintf(" (pid %d)", v.WaitingForPID)
 	}
-	return Words{Tone: Wait, Title: "Standing by.", Detail: who + " relays the events. This relay takes over within seconds when that one ends."}
+	return Words{Tone: Wait, Title: "Standing by.", Detail: who + " is the leader. This relay takes over when the leader stops."}
 }
 
 func unconnected(v *health.Status, now time.Time) Words {
@@ -113,29 +117,39 @@ func since(t, now time.Time) string {
 
 // brokersDown is about the brokers: since when, and what waits where.
 func brokersDown(v *health.Status, now time.Time) Words {
-	w := Words{Tone: Bad, Title: "Kafka does not answer.", Reason: v.Kafka.LastError, Advice: "Nothing is lost: PostgreSQL keeps the events until the brokers have acknowledged them."}
+	w := Words{Tone: Bad, Title: "Kafka is unreachable.", Reason: cmp.Or(v.NotReady, v.Kafka.Problem), Advice: "Nothing is lost: PostgreSQL keeps the events until the brokers have acknowledged them."}
 	if v.Kafka.Connected {
-		w.Title = "Kafka does not acknowledge."
+		w.Title = "Kafka is not acknowledging events."
 	}
 	w.Detail = since(v.Kafka.RetryingSince, now) + waitFor(v)
 	return w
 }
 
-// waitFor is what has not arrived yet.
+// waitFor describes the events that Kafka has not acknowledged.
 func waitFor(v *health.Status) string {
-	text := ""
-	switch n := v.Unacked.Events; n {
-	case 0:
-		text = "No event waits"
-	case 1:
-		text = "1 event waits"
-	default:
-		text = number(n) + " events wait"
-	}
-	if v.Lag != nil && v.Lag.ReceivedBytes > 0 {
-		text += fmt.Sprintf(" in memory, and %s of WAL behind them in PostgreSQL", size(v.Lag.ReceivedBytes))
+	text := eventCount(v.Unacked.Events) + " waiting"
+	switch {
+	case v.Lag != nil && v.Lag.ReceivedBytes > 0:
+		text += fmt.Sprintf(" in memory, and %s of unread WAL in PostgreSQL", size(v.Lag.ReceivedBytes))
+	case tableBacklog(v) > 0:
+		text += fmt.Sprintf(" in memory, of about %s in the table", number(tableBacklog(v)))
 	}
 	return text + "."
+}
+
+func eventCount(n int) string {
+	if n == 1 {
+		return "1 event"
+	}
+	return number(n) + " events"
+}
+
+// tableBacklog returns the number of rows to be polled if they exceed the queue, or 0.
+func tableBacklog(v *health.Status) int64 {
+	if v.Polling == nil || v.Unacked.Events == 0 || v.Polling.Ready <= int64(v.Unacked.Events) {
+		return 0
+	}
+	return v.Polling.Ready
 }
 
 // advancing is about a snapshot or a backlog.
@@ -144,7 +158,7 @@ func advancing(title string, p *source.Progress) Words {
 	if p == nil { // it begins just now
 		return w
 	}
-	w.Detail = fmt.Sprintf("%s events so far, %s a second", number(p.Events), number(int64(p.EventsPerSecond)))
+	w.Detail = fmt.Sprintf("%s events so far, %s per second", number(p.Events), number(int64(p.EventsPerSecond)))
 	if p.SecondsLeft > 0 {
 		w.Detail += ", about " + duration(time.Duration(p.SecondsLeft)*time.Second) + " left"
 	}
@@ -152,69 +166,65 @@ func advancing(title string, p *source.Progress) Words {
 	return w
 }
 
-// streaming is the ordinary case, with what darkens it.
+// pollingBehind is the event age from which a table backlog is shown in the headline.
+const pollingBehind = 5 * time.Second
+
+// streaming describes a running session in either mode, worst condition first.
 func streaming(v *health.Status, now time.Time) Words {
-	if v.Progress != nil {
-		return advancing("Catching up.", v.Progress)
+	activity := "Streaming"
+	if v.Mode == polling.Polls {
+		activity = "Polling"
 	}
-	w := Words{Tone: Good, Title: "Streaming.", Detail: "Every event has arrived."}
-	switch n := v.Unacked.Events; {
-	case n == 1:
-		w.Detail = "1 event on the way, for " + duration(now.Sub(v.Unacked.Oldest)) + "."
-	case n > 1:
-		w.Detail = fmt.Sprintf("%s events on the way, oldest %s.", number(n), duration(now.Sub(v.Unacked.Oldest)))
+	w := Words{Tone: Good, Title: activity + ".", Detail: inFlight(v, now)}
+	behind := tableBacklog(v) > 0 && now.Sub(v.Unacked.Oldest) > pollingBehind
+	if behind {
+		w.Detail = fmt.Sprintf("About %s events are waiting in the table. %s", number(tableBacklog(v)), w.Detail)
 	}
 	switch {
+	case v.HeldBack != "":
+		return Words{Tone: Bad, Title: "Events are not flowing.", Detail: "PostgreSQL responds, but new events are not relayed.", Reason: v.HeldBack}
 	case v.Catalog.Tables != "":
-		w.Tone, w.Title, w.Reason = Bad, "Streaming, but new rows may not come.", v.Catalog.Tables
+		w.Tone, w.Title, w.Reason = Bad, activity+", but new rows may not be relayed.", v.Catalog.Tables
+	case v.Progress != nil:
+		return advancing("Catching up.", v.Progress)
 	case !v.Ready:
-		w.Tone, w.Title, w.Reason = Bad, "Streaming late.", v.NotReady
-	case v.Catalog.WALStatus == "unreserved":
-		w.Tone, w.Advice = Wait, "The slot needs WAL that PostgreSQL will remove at its next checkpoint: max_slot_wal_keep_size is reached."
-	case v.Catalog.Error != "":
-		w.Tone, w.Reason = Wait, "the slot cannot be looked up in the catalog: "+v.Catalog.Error
+		w.Tone, w.Title, w.Reason = Bad, activity+" with high lag.", v.NotReady
+	case v.Switch != nil && v.Recovery != nil && v.Recovery.Active:
+		w.Tone, w.Title, w.Reason = Wait, "Recovering from a lost slot.", v.Switch.Blocked
+		w.Advice = "The relay polls the missing events from the table, and then returns to replication."
+	case v.Switch != nil:
+		w.Tone, w.Title, w.Reason = Wait, "Switching to "+string(v.Switch.To)+".", v.Switch.Blocked
+	case behind:
+		w.Tone, w.Title = Wait, "Catching up."
+	default:
+		if w.Advice, w.Reason = risk(v); w.Advice != "" {
+			w.Tone = Wait
+		}
 	}
 	return w
 }
 
-// number writes an integer with commas: 4,211.
-func number[T int | int64 | uint64](n T) string {
-	s := strconv.FormatInt(int64(n), 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
-
-// size writes an amount of memory in powers of 1024, as PostgreSQL does.
-func size(n int64) string {
-	value, unit := float64(n), "B"
-	for _, next := range []string{"kB", "MB", "GB", "TB"} {
-		if value < 1024 {
-			break
-		}
-		value, unit = value/1024, next
-	}
-	if unit == "B" || value >= 100 {
-		return fmt.Sprintf("%.0f %s", value, unit)
-	}
-	return fmt.Sprintf("%.1f %s", value, unit)
-}
-
-// duration writes a time with the two units that matter.
-func duration(d time.Duration) string {
-	d = max(d, 0)
+func inFlight(v *health.Status, now time.Time) string {
 	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", max(1, d.Milliseconds()))
-	case d < 10*time.Second:
-		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
-	case d < 24*time.Hour:
-		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
+	case v.Unacked.Events == 0:
+		return "No events in flight."
+	case v.Unacked.Oldest.IsZero(): // snapshot rows
+		return eventCount(v.Unacked.Events) + " in flight."
 	}
-	return fmt.Sprintf("%d d %d h", int(d.Hours())/24, int(d.Hours())%24)
+	return fmt.Sprintf("%s in flight, oldest %s.", eventCount(v.Unacked.Events), duration(now.Sub(v.Unacked.Oldest)))
+}
+
+// risk describes a condition that needs attention although events flow.
+func risk(v *health.Status) (advice, reason string) {
+	switch {
+	case v.Catalog.WALStatus == "unreserved":
+		return "The slot has reached max_slot_wal_keep_size, and PostgreSQL will invalidate it at the next checkpoint.", ""
+	case v.Recovery != nil && v.Recovery.Problem != "":
+		return "A lost slot could not be recovered.", v.Recovery.Problem
+	case v.UnusedSlot != nil:
+		return "An unused slot retains " + size(v.UnusedSlot.RetainedBytes) + " of WAL.", source.UnusedSlotError(v.Slot).Error()
+	case v.Catalog.Error != "":
+		return "The state of the slot is unknown.", v.Catalog.Error
+	}
+	return "", ""
 }

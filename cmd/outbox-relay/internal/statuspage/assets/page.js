@@ -62,7 +62,7 @@ const say = (w) => {
   put(id("detail"), w.detail);
   optional(id("advice"), w.advice);
   optional(id("reason"), w.reason);
-  document.title = w.title + " outbox-relay, slot " + body.dataset.slot;
+  document.title = w.title + " outbox-relay: " + body.dataset.slot;
 };
 
 // The charts: columns of the last 15 minutes. A lag is in milliseconds here.
@@ -84,7 +84,9 @@ const series = {
     },
   },
   events: { write: rate, scale: (most) => linear(nice(Math.max(most, 10)), rate) },
+  backlog: { name: "Table backlog", write: number, scale: (most) => linear(nice(Math.max(most, 10)), number) },
   retained: {
+    name: "Retained WAL",
     write: size,
     scale: (most) => {
       let unit = 1 << 20;
@@ -104,6 +106,16 @@ const charts = [...document.querySelectorAll(".chart")].map((root) => ({
   cursor: root.querySelector(".cursor"),
   bands: root.querySelector(".bands"),
 }));
+
+// The third chart shows what waits in PostgreSQL: WAL for a slot, rows for polling.
+const stored = charts[2];
+const showMode = (polling) => {
+  const key = polling ? "backlog" : "retained";
+  if (stored.key === key) return;
+  Object.assign(stored, series[key], { key, ruled: null });
+  put(id("via"), polling ? "polling as" : "slot");
+  for (const label of document.querySelectorAll(".stored")) put(label, stored.name);
+};
 
 // The top of the scale is a little below the picture's, so that a line there is not cut.
 const height = (part) => 100 - 96 * part;
@@ -182,7 +194,7 @@ const point = () => {
   put(id("moment"), chosen === null ? "" : clock(p.at) + (p.ready ? "" : ", not ready"));
   slider.setAttribute("aria-valuenow", Math.round((p.at - end) / 1000));
   slider.setAttribute("aria-valuetext", `${chosen === null ? "now" : clock(p.at)}: lag ${write(charts[0], p)}, ` +
-    `${write(charts[1], p)} events a second, ${write(charts[2], p)} of WAL kept${p.ready ? "" : ", not ready"}`);
+    `${write(charts[1], p)} events per second, ${stored.name} ${write(stored, p)}${p.ready ? "" : ", not ready"}`);
 };
 const choose = (seconds) => {
   chosen = seconds === null || seconds >= 0 ? null : Math.max(-minutes * 60, seconds);
@@ -208,9 +220,9 @@ const tabulate = () => {
   const rows = new Map();
   for (const p of past) {
     const minute = Math.floor(p.at / 60000) * 60000;
-    const row = rows.get(minute) || { lag: -1, events: 0, retained: -1, ready: true };
+    const row = rows.get(minute) || { lag: -1, events: 0, [stored.key]: -1, ready: true };
     row.lag = Math.max(row.lag, p.lag);
-    row.retained = Math.max(row.retained, p.retained);
+    row[stored.key] = Math.max(row[stored.key], p[stored.key]);
     row.events += p.events;
     row.ready = row.ready && p.ready;
     rows.set(minute, row);
@@ -218,7 +230,7 @@ const tabulate = () => {
   const lines = [...rows].reverse().map(([minute, r]) => {
     const tr = make("tr");
     tr.append(make("th", clock(minute).slice(0, 5)), make("td", r.lag < 0 ? "unknown" : span(r.lag), "n"), make("td", number(r.events), "n"),
-      make("td", r.retained < 0 ? "unknown" : size(r.retained), "n"), make("td", r.ready ? "yes" : "no", r.ready ? "" : "bad"));
+      make("td", write(stored, r), "n"), make("td", r.ready ? "yes" : "no", r.ready ? "" : "bad"));
     tr.firstChild.scope = "row";
     return tr;
   });
@@ -243,7 +255,7 @@ const figures = () => {
   const events = last.reduce((n, p) => n + p.events, 0), known = last.filter((p) => p.lag >= 0);
   put(id("rate"), rate(events / last.length));
   put(id("lag"), now.lag < 0 ? "unknown" : span(Math.max(...known.map((p) => p.lag))));
-  put(id("retained"), now.retained < 0 ? "unknown" : size(now.retained));
+  put(id("retained"), write(stored, now));
 };
 
 const fact = (list, name, value, className) => {
@@ -254,37 +266,48 @@ const fact = (list, name, value, className) => {
 };
 const state = (s) => {
   const total = Object.values(s.topics).reduce((n, t) => n + t.events, 0), lag = s.lag, safe = s.catalog.safe_bytes;
+  const polling = s.mode === "polling";
+  showMode(polling);
   put(id("unacked"), number(s.unacked.events));
-  put(id("memory"), s.unacked.events ? `${size(s.unacked.bytes)} of ${size(s.unacked.limit_bytes)} of memory` : "none waits in memory");
-  put(id("delivered"), total ? `${number(total)} since ${clock(s.started).slice(0, 5)}` : "none since the start");
-  put(id("safe"), !lag ? "not known now" : safe === undefined ? "without a limit" : `${size(safe)} until it is in danger`);
+  put(id("memory"), s.unacked.events ? `${size(s.unacked.bytes)} of ${size(s.unacked.limit_bytes)} of memory` : "the queue is empty");
+  put(id("delivered"), total ? `${number(total)} since ${clock(s.started).slice(0, 5)}` : "none since startup");
+  put(id("safe"), polling ? "rows not relayed yet" : !lag ? "unknown" : safe === undefined ? "no limit" : `${size(safe)} left before invalidation`);
   const progress = id("progress"), done = s.progress?.done;
   progress.hidden = !done;
   progress.value = done || 0;
 
   const slot = [], amount = (n) => (lag ? size(lag[n]) : "unknown"), { catalog, kafka: k } = s;
+  fact(slot, "Mode", s.mode + (s.mode_switch ? `, switching to ${s.mode_switch.to}` : ""));
   if (s.polling) {
-    fact(slot, "Mode", "polling the table");
-    fact(slot, "Leads", s.polling.leader || "nobody");
+    for (const [table, position] of Object.entries(s.polling.positions || {})) fact(slot, "Position", `${number(position)} in ${table}`);
+    fact(slot, "Leader", s.polling.leader || "none");
     fact(slot, "Waiting in the table", `${number(s.polling.ready_events)} events`);
     fact(slot, "Open gaps", number(s.polling.open_gaps));
-    fact(slot, "Look-up failed", s.polling.error, "bad");
-  } else {
-    fact(slot, "Slot", catalog.slot ? catalog.slot + (catalog.wal_status ? `, WAL ${catalog.wal_status}` : "") : "not looked up yet", ["lost", "missing"].includes(catalog.slot) ? "bad" : "");
+    fact(slot, "Query failed", s.polling.error, "bad");
+    fact(slot, "Unused slot", s.unused_slot && `retains ${size(s.unused_slot.retained_bytes)} of WAL`, "bad");
+  } else if (!polling) {
+    fact(slot, "Slot", catalog.slot ? catalog.slot + (catalog.wal_status ? `, WAL ${catalog.wal_status}` : "") : "unknown", ["lost", "missing"].includes(catalog.slot) ? "bad" : "");
     fact(slot, "Received up to", s.received_lsn);
     fact(slot, "Confirmed up to", s.confirmed_lsn);
     fact(slot, "Not received yet", amount("received_bytes"));
     fact(slot, "Not confirmed yet", amount("confirmed_bytes"));
     fact(slot, "System, timeline", s.system_id ? `${s.system_id}, ${s.timeline}` : "");
-    fact(slot, "Look-up failed", catalog.error, "bad");
+    fact(slot, "Query failed", catalog.error, "bad");
+  }
+  if (s.recovery) {
+    const { checkpoint_at, problem, last_started, last_cause } = s.recovery;
+    fact(slot, "Recovery checkpoint", checkpoint_at && moment(checkpoint_at));
+    fact(slot, "Cannot recover", problem, "bad");
+    fact(slot, "Last recovery", last_started && `${new Date(last_started).toISOString().slice(0, 10)} ${clock(last_started)} (${last_cause})`);
   }
   id("slot").replaceChildren(...slot);
 
   const kafka = [];
-  fact(kafka, "Brokers", k.connected ? "connected" : "not connected", k.connected ? "" : "bad");
+  fact(kafka, "Brokers", k.connected ? "connected" : "not connected", !k.connected && k.problem ? "bad" : "");
+  fact(kafka, "Throttled until", k.throttled_until && moment(k.throttled_until));
   fact(kafka, "Last acknowledged", k.last_ack ? moment(k.last_ack) : "nothing yet");
   fact(kafka, "Retrying since", k.retrying_since ? moment(k.retrying_since) : "", "bad");
-  fact(kafka, "In requests", `${number(k.in_flight)} events in ${number(k.requests)}`);
+  fact(kafka, "In flight", `${number(k.in_flight)} events in ${number(k.requests)} ${k.requests === 1 ? "request" : "requests"}`);
   fact(kafka, "Waiting to be sent", `${number(k.queued)} events`);
   fact(kafka, "Error", k.problem ? k.last_error : "", "bad");
   const schemas = s.schema_registry;
@@ -298,7 +321,7 @@ const none = (text, columns) => {
   tr.append(td);
   return tr;
 };
-const nothing = "No event has been acknowledged since the start.";
+const nothing = "No event has been acknowledged since startup.";
 // Rates of topics are those between this answer and the one ten seconds before.
 let counts = [];
 const topics = (now, at) => {
@@ -332,14 +355,14 @@ const events = (newest) => {
 };
 const log = (l) => {
   const lines = l.lines || [];
-  put(id("log-note"), l.total > lines.length ? `the last ${lines.length} of ${number(l.total)} since the start` : "");
+  put(id("log-note"), l.total > lines.length ? `the last ${lines.length} of ${number(l.total)} since startup` : "");
   id("log").replaceChildren(...(lines.length ? lines.map(({ time, level, message, error, ...fields }) => {
     const li = make("li", undefined, level), at = make("span", undefined, "time");
     at.append(moment(time));
     li.append(at, make("span", level === "warn" ? "warning" : level, "level"), make("span", message));
     for (const more of [error, Object.entries(fields).map((field) => field.join("=")).join(" ")]) if (more) li.append(make("span", more, "more"));
     return li;
-  }) : [make("li", "None since the start.", "none")]));
+  }) : [make("li", "None since startup.", "none")]));
 };
 
 // The relay is asked once a second, and not while nobody sees the page. Samples come once: the request says from when on.
@@ -354,7 +377,7 @@ const take = (s) => {
   topics(s.topics, Date.parse(s.at));
   events(s.recent);
   log(s.warnings);
-  past.push(...(s.samples || []).map(([at, lag, events, retained, ready]) => ({ at, lag: lag < 0 ? lag : lag / 1000, events, retained, ready })));
+  past.push(...(s.samples || []).map(([at, lag, events, retained, ready, backlog]) => ({ at, lag: lag < 0 ? lag : lag / 1000, events, retained, ready, backlog })));
   past = past.filter((p) => p.at >= past[past.length - 1].at - minutes * 60000);
   redraw();
 };
@@ -379,9 +402,9 @@ const silent = () => {
   if (quiet < 4000) return;
   body.dataset.stale = "";
   say({
-    tone: "bad", title: "No answer from the relay.",
-    detail: `For ${span(quiet)}. ${said ? "It last said: " + said.title + " " + said.detail : ""}`,
-    advice: "It may have been stopped or be starting again; this page goes on trying.",
+    tone: "bad", title: "The relay is not responding.",
+    detail: `For ${span(quiet)}. ${said ? "Last known state: " + said.title + " " + said.detail : ""}`,
+    advice: "It may be stopped or restarting. This page keeps retrying.",
   });
 };
 document.addEventListener("visibilitychange", () => {
