@@ -135,10 +135,10 @@ func TestRefusedTypes(t *testing.T) {
 		omitted bool
 		want    string
 	}{
-		{"line", column(628, -1), true, "line"},
+		{"line", column(628, -1), false, "line"},
 		{"multirange", column(4451, -1), true, "int4multirange"},
 		{"money[]", column(791, -1), true, "money[]"},
-		{"line[]", column(629, -1), true, "line[]"},
+		{"line[]", column(629, -1), false, "line[]"},
 		{"composite", user(schema.TypeInfo{Name: "pair", Kind: 'c'}), true, "pair"},
 		{"array of a domain", user(schema.TypeInfo{Name: "_dtext", Kind: 'b', Elem: &inner}), true, "_dtext"},
 		{"bit[]", column(1561, -1), false, "bit[]"},

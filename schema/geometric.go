@@ -53,10 +53,11 @@ func javaDoubleBits(f float64) uint64 {
 	return math.Float64bits(f)
 }
 
-// shapeKind covers the other geometric types. Debezium treats them as unknown, but the JDBC driver reformats their numbers.
+// shapeKind covers the other geometric types as Debezium 3.6 does: they are unknown types whose numbers the JDBC driver
+// reformats. Debezium 3.7 sends structs instead of omitting them, so without IncludeUnknown they are unsupported.
 func (o TypeOptions) shapeKind(col *Column) (kind, error) {
-	if _, err := o.unknownKind(col); err != nil {
-		return kind{}, err
+	if !o.IncludeUnknown {
+		return kind{}, &UnsupportedError{Column: col.Name, Type: col.TypeText()}
 	}
 	k, err := o.binaryKind(decodeShape)
 	k.unknown = true

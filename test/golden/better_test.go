@@ -64,6 +64,10 @@ var betterCases = map[string]better{
 		reason: "Debezium prints the address of a Java object instead of the value, another one in each run",
 		code:   exitConfiguration, says: "differently in each run of Kafka Connect", refuse: true,
 	},
+	"payload-polygon": {
+		reason: "of the geometric types, only point is sent as a struct",
+		code:   exitConfiguration, says: `has the type polygon, which the relay does not support`, refuse: true,
+	},
 	"place-alias-twice": {
 		reason: "Debezium fails at the first row; the option alone shows the mistake",
 		code:   exitConfiguration, says: `the envelope has two fields named "x"`,
