@@ -36,6 +36,7 @@ type Handler struct {
 	*Pipeline
 	feed      Feed
 	writer    *queue.Writer
+	clock     clock
 	updateLog loglimit.Limiter
 
 	tables       map[*schema.Relation]*table
@@ -121,7 +122,7 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 	if skipped, err := h.skipper.matches(h.place(), h.event.id()); skipped || err != nil {
 		return err
 	}
-	now := time.Now().UnixMilli()
+	now := h.clock.now(h.transaction.CommitTime)
 	if before == nil {
 		err = t.plan.Route(values, now, &h.record)
 	} else {
@@ -140,7 +141,7 @@ func (h *Handler) Message(m replication.Message) error {
 		return nil
 	}
 	h.startEvent(event{content: m.Content})
-	err := h.cfg.Router.RouteMessage(m.Content, time.Now().UnixMilli(), &h.record)
+	err := h.cfg.Router.RouteMessage(m.Content, h.clock.now(h.transaction.CommitTime), &h.record)
 	var id []byte
 	if err == nil {
 		id = h.record.ID()
@@ -186,6 +187,7 @@ func (h *Handler) enqueue(refusal *kafka.Refusal) error {
 	}
 	for !h.writer.TryAdd(queued) {
 		h.cfg.Observer.QueueFull()
+		h.clock.expire()
 		if err := h.feed.Wait(h.writer.Room(), h); err != nil {
 			return err
 		}
@@ -237,6 +239,7 @@ func (h *Handler) Keepalive(end pglogrepl.LSN) error {
 
 // Tick implements replication.Handler.
 func (h *Handler) Tick() error {
+	h.clock.expire()
 	if h.feed.Tick != nil {
 		h.feed.Tick()
 	}
@@ -244,7 +247,10 @@ func (h *Handler) Tick() error {
 }
 
 // Flush implements replication.Handler.
-func (h *Handler) Flush() { h.writer.Flush() }
+func (h *Handler) Flush() {
+	h.clock.expire()
+	h.writer.Flush()
+}
 
 // Confirmed implements replication.Handler.
 func (h *Handler) Confirmed() pglogrepl.LSN { return pglogrepl.LSN(h.writer.Confirmed()) }

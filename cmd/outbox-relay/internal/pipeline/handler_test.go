@@ -3,6 +3,7 @@ package pipeline_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -142,4 +143,19 @@ func BenchmarkTransaction(b *testing.B) {
 	for b.Loop() {
 		relay()
 	}
+}
+
+func TestTimestampIsCurrentAfterIdlePeriod(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, pipeline.Origin{}, pipeline.Options{})
+		for range 2 {
+			now := <-time.After(time.Hour)
+			f.begin(t)
+			must(t, f.Insert(f.table, row("1", "order", "k", "T", "{}")))
+			if got := f.commit(t)[0].Timestamp; got != now.UnixMilli() {
+				t.Errorf("timestamp %d, want %d", got, now.UnixMilli())
+			}
+		}
+	})
 }

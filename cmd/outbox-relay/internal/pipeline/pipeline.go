@@ -87,6 +87,7 @@ type Pipeline struct {
 	catalog        *Catalog
 	skipper        *skipper // nil if no event is to be skipped
 	aggregateTypes map[string]string
+	lastType       string // saves the map lookup within a run of one type
 }
 
 // New returns a Pipeline. Only one of its handlers may run at a time.
@@ -99,10 +100,14 @@ const maxCachedTypes = 16 << 10
 
 // aggregateType returns the Observer's name for a type without allocating.
 func (p *Pipeline) aggregateType(value []byte, topic string) string {
+	if string(value) == p.lastType {
+		return p.lastType
+	}
 	name, cached := p.aggregateTypes[string(value)]
 	if !cached && len(p.aggregateTypes) < maxCachedTypes && len(value) <= schema.MaxTopicName {
 		name = p.cfg.Observer.AggregateType(string(value), topic)
 		p.aggregateTypes[string(value)] = name
 	}
+	p.lastType = name
 	return name
 }
