@@ -156,6 +156,18 @@ func (l List) String() string { return l.text }
 type Selection struct {
 	Where   string // snapshot.where
 	OrderBy string // snapshot.order.by
+
+	// Position is table.field.position. It is the default order of tables in which it is a
+	// serial or identity column.
+	Position string
+}
+
+// ByPosition returns the selection sorted by a position column, unless it has an order.
+func (s Selection) ByPosition(column string) Selection {
+	if s.OrderBy == "" {
+		s.OrderBy = Quote(column) + ", tableoid, ctid" // rows that predate the column all have position 0
+	}
+	return s
 }
 
 // SQL is what follows the table's name in a SELECT. more is one more condition, or "".

@@ -117,8 +117,12 @@ func (s *Snapshot) rows(ctx context.Context, t *Table, rel *schema.Relation, h r
 		open = 0
 		return h.Commit(replication.Commit{CommitLSN: s.lsn, EndLSN: s.lsn})
 	}
-	sql := "SELECT " + replication.ColumnsSQL(rel) + " FROM " + t.only() + s.chosen.SQL(t.shardCondition())
-	err := replication.ReadRows(ctx, s.conn, rel, sql, func(values []schema.Datum) error {
+	chosen, err := s.selection(ctx, t)
+	if err != nil {
+		return err
+	}
+	sql := "SELECT " + replication.ColumnsSQL(rel) + " FROM " + t.only() + chosen.SQL(t.shardCondition())
+	err = replication.ReadRows(ctx, s.conn, rel, sql, func(values []schema.Datum) error {
 		if open == 0 {
 			if err := h.Begin(replication.Begin{CommitLSN: s.lsn, CommitTime: time.Now()}); err != nil {
 				return err
