@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -74,7 +75,7 @@ func (t *Table) NewAnchor(position int64, rows int, values []schema.Datum, event
 	indexes, unique := t.identity(eventColumns)
 	a := &Anchor{Position: position, Rows: rows, Unique: unique}
 	for _, i := range indexes {
-		if len(values[i].Bytes) > maxDigested {
+		if len(values[i].Bytes) > maxDigested || rowlimit.Check(values[i].Bytes) != nil {
 			continue
 		}
 		sum := sha256.Sum256(values[i].Bytes)

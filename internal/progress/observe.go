@@ -94,6 +94,14 @@ func (o *Observation) HasAnchor() bool {
 	return false
 }
 
+// Vacant returns the argument for c.Vacate. The observation must have been made with c.
+func (o *Observation) Vacant(c *Cursor) int64 {
+	if o.Lowest == 0 {
+		return c.Settled()
+	}
+	return min(o.Lowest-1, c.Settled())
+}
+
 // widen returns the most recent 64-bit transaction id that ends in xid.
 func (o *Observation) widen(xid uint32) uint64 {
 	return o.Now.Next - min(uint64(uint32(o.Now.Next)-xid), o.Now.Next)

@@ -133,3 +133,11 @@ func fromArrays(lo, hi []int64) (s Ranges) {
 	}
 	return s
 }
+
+// Intersect returns the positions that are in both sets. It is fastest if other is the smaller.
+func (s Ranges) Intersect(other Ranges) (both Ranges) {
+	for _, r := range other {
+		both.Add(s.Within(r.Lo, r.Hi)...)
+	}
+	return both
+}

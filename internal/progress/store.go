@@ -74,6 +74,12 @@ type State struct {
 	Verified Horizon    `json:"verified"`
 	Activity Activity   `json:"activity"`
 	Backlog  []Sighting `json:"backlog,omitempty"`
+	// Snapshotted reports that the rows that predate the setup were sent.
+	Snapshotted bool `json:"snapshotted,omitempty"`
+	// Swept is a WAL position before which polling has read every commit. A switch to replication sets it.
+	Swept pglogrepl.LSN `json:"swept,omitempty"`
+	// Publications changes with the publications that may include the table. A checkpoint sets it.
+	Publications string `json:"publications,omitempty"`
 }
 
 // Origin identifies a table across servers. A dump and restore or an upgrade changes it.

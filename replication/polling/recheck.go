@@ -6,136 +6,171 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// recheck looks at the tables from time to time, and first before any of their rows: at
-// their columns, and at the numbers that were drawn and have left no row.
+// auditEvery is how often an idle table is validated.
+const auditEvery = time.Second
+
+// recheck looks for changes that no new row reveals. It first runs before any row is read.
 func (s *Source) recheck(ctx, stop context.Context, h replication.Handler) error {
-	if !s.checkedAt.IsZero() && time.Since(s.checkedAt) < cmp.Or(s.cfg.Recheck, 10*time.Second) {
+	describeEvery := cmp.Or(s.cfg.Recheck, 10*time.Second)
+	if time.Since(s.checkedAt) < min(auditEvery, describeEvery) {
 		return nil
 	}
 	s.checkedAt = time.Now()
-	unbounded := ctx
-	ctx, cancel := asking(ctx)
-	defer cancel()
+	if time.Since(s.describedAt) >= describeEvery {
+		if err := s.describeAll(ctx); err != nil {
+			return err
+		}
+	}
 	for _, o := range s.outboxes {
-		if err := s.describe(ctx, o, h); err != nil {
+		if err := o.announce(h); err != nil {
 			return err
 		}
-		if err := s.drawn(ctx, o, h); err != nil {
+		if err := s.older(ctx, stop, o, h); err != nil {
 			return err
 		}
-		if err := s.older(unbounded, stop, o, h); err != nil {
+		if err := s.audit(ctx, o, h); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// describe tells the Handler of a table whose columns are not as it knows them.
-func (s *Source) describe(ctx context.Context, o *outbox, h replication.Handler) error {
-	rel, err := s.columns(ctx, o)
+// describeAll picks up changes to types, and a migration of the progress table.
+func (s *Source) describeAll(ctx context.Context) error {
+	s.describedAt = time.Now()
+	return pinned(ctx, s.conn, func(ctx context.Context) error {
+		rows, err := s.cfg.store().LoadSummary(ctx, s.conn)
+		if err != nil {
+			return err
+		}
+		for _, o := range s.outboxes {
+			o.stored.migrated = len(rows) > 0 && rows[0].Migrated
+			if err := s.describe(ctx, o); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// describe reads a table's definition. It must run in a pinned transaction.
+func (s *Source) describe(ctx context.Context, o *outbox) error {
+	var oid uint32
+	lockSQL := `SELECT $1::text::regclass::oid WHERE NOT EXISTS (SELECT FROM ` + o.quoted() + ` LIMIT 0)` // keeps DDL out
+	if err := s.conn.QueryRow(ctx, lockSQL, o.quoted()).Scan(&oid); err != nil {
+		return fmt.Errorf("look up %s: %w", o, err)
+	}
+	if oid != o.oid {
+		return changed(fmt.Errorf("%s was replaced by another table", o))
+	}
+	numbered, err := s.cfg.store().Describe(ctx, s.conn, oid)
 	if err != nil {
 		return err
 	}
-	if reflect.DeepEqual(rel, o.rel) {
-		return nil
+	var definition string
+	if err := s.conn.QueryRow(ctx, numbered.SQL("SELECT "+progress.DefinitionSQL)).Scan(&definition); err != nil {
+		return fmt.Errorf("look up %s: %w", o, err)
 	}
-	o.rel = rel
-	o.prepare(&s.cfg)
-	if o.at < 0 {
-		return changed(fmt.Errorf("%s has lost its column %s", o, s.cfg.Position))
-	}
-	o.wanted, err = h.Relation(rel)
-	return err
-}
-
-// columns reads them in a transaction, for the sake of its settings: defaults have a
-// text too.
-func (s *Source) columns(ctx context.Context, o *outbox) (*schema.Relation, error) {
-	tx, err := s.conn.Begin(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("look up the columns of %s: %w", o, err)
-	}
-	defer tx.Rollback(ctx) //nolint:errcheck // after Commit there is nothing to roll back
-	if _, err := tx.Exec(ctx, pinSQL); err != nil {
-		return nil, fmt.Errorf("look up the columns of %s: %w", o, err)
-	}
-	rel, err := replication.DescribeTable(ctx, s.conn, o.oid)
-	if err != nil {
-		return nil, err
-	}
-	return rel, tx.Commit(ctx)
-}
-
-// drawn takes numbers for skipped that were drawn after the last row that came. If no
-// row comes any more while they vanish, somebody must be told.
-func (s *Source) drawn(ctx context.Context, o *outbox, h replication.Handler) error {
-	var last int64
-	var file uint32
-	if err := s.conn.QueryRow(ctx, `SELECT coalesce(pg_sequence_last_value($1::text::regclass), 0), pg_relation_filenode($1::text::regclass)`, o.sequence).Scan(&last, &file); err != nil {
-		return fmt.Errorf("look at sequence %s: %w", o.sequence, err)
-	}
-	anotherFile := o.file != 0 && file != o.file
-	o.file = file
-	restarted := last < o.read.done
-	if anotherFile && !restarted {
-		var err error
-		if restarted, err = s.hasOnlyNewer(ctx, o); err != nil {
+	if o.definition != "" && definition != o.definition {
+		if err := s.checkAgain(ctx, o); err != nil {
 			return err
 		}
 	}
-	if restarted {
-		return s.beginAnew(ctx, o, last, h)
-	}
-	if n := o.read.lost - o.lost; n >= vanishedMany {
-		s.report.Vanished(o.String(), n)
-		o.lost = o.read.lost
-	}
-	if last == o.read.done {
-		return nil
-	}
-	if ready, err := o.ready(ctx, s.conn); err != nil || ready {
-		return err // they come in their turn
-	}
-	return s.note(entry{of: o, at: last, kind: passed}, h)
-}
-
-// hasOnlyNewer reports whether all rows were written after the sequence has got another file. An ALTER SEQUENCE that
-// leaves the numbers alone writes one too.
-func (s *Source) hasOnlyNewer(ctx context.Context, o *outbox) (yes bool, err error) {
-	err = s.conn.QueryRow(ctx, `SELECT coalesce((SELECT age(xmin) FROM `+o.quoted()+` ORDER BY `+replication.Quote(s.cfg.Position)+` LIMIT 1)
-		<= (SELECT age(xmin) FROM pg_catalog.pg_class WHERE oid = $1::text::regclass), false)`, o.sequence).Scan(&yes)
-	if err != nil {
-		return false, fmt.Errorf("look for the first row of %s: %w", o, err)
-	}
-	return yes, nil
-}
-
-// beginAnew takes all rows for new ones after the sequence was set back: only the table says which
-// of them have come before, by being empty then.
-func (s *Source) beginAnew(ctx context.Context, o *outbox, last int64, h replication.Handler) error {
-	yes, err := o.numberedAnew(ctx, s.conn, s.cfg.Position)
+	rel, err := replication.DescribeTable(ctx, s.conn, oid)
 	if err != nil {
 		return err
 	}
-	if !yes {
-		return changed(fmt.Errorf("sequence %s was set back from %d to %d", o.sequence, o.read.done, last))
+	if !reflect.DeepEqual(rel, o.rel) {
+		o.rel, o.announced = rel, false
 	}
-	s.report.NumberedAnew(o.String(), o.read.done)
-	o.closing, o.lost = closing{}, 0
-	return s.note(entry{of: o, kind: anew}, h)
+	o.numbered, o.definition, o.queries = numbered, definition, newQueries(numbered, replication.ColumnsSQL(rel))
+	return nil
 }
 
-// vanishedMany numbers in a row without an event are no ordinary rollbacks.
-const vanishedMany = 10
+// checkAgain ends the session if a changed table no longer meets the requirements.
+func (s *Source) checkAgain(ctx context.Context, o *outbox) error {
+	tables, err := s.cfg.tablesOf(ctx, s.conn)
+	if err != nil {
+		return changed(err)
+	}
+	if !slices.ContainsFunc(tables, func(t *table) bool { return t.oid == o.oid }) {
+		return changed(fmt.Errorf("%s is no longer an outbox table", o))
+	}
+	return nil
+}
+
+// announce passes a new definition to the Handler.
+func (o *outbox) announce(h replication.Handler) (err error) {
+	if !o.announced {
+		o.announced = true
+		o.wanted, err = h.Relation(o.rel)
+	}
+	return err
+}
+
+// audit validates a table even when it is idle, and accounts for positions that have no row.
+func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) error {
+	var activity progress.Activity
+	var seen *progress.Observation
+	err := pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+		if activity, err = o.numbered.Activity(ctx, s.conn); err == nil {
+			seen, err = o.numbered.Observe(ctx, s.conn, &o.read, progress.Shallow)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if valid, err := s.validate(ctx, o, seen, h); !valid {
+		return err
+	}
+	s.reportVanished(o, seen.Last, activity)
+	if seen.Highest == 0 && seen.Last > o.read.Done {
+		return s.note(entry{of: o, at: seen.Last, kind: advanced}, h)
+	}
+	return nil
+}
+
+// validate reports whether the table still has the definition and the numbering that the
+// Source assumes. If not, it adapts the Source or returns an error.
+func (s *Source) validate(ctx context.Context, o *outbox, seen *progress.Observation, h replication.Handler) (bool, error) {
+	if seen.Definition != o.definition {
+		if err := pinned(ctx, s.conn, func(ctx context.Context) error { return s.describe(ctx, o) }); err != nil {
+			return false, err
+		}
+		return false, o.announce(h)
+	}
+	bounded, cancel := asking(ctx)
+	defer cancel()
+	reset, err := o.numbered.Check(bounded, s.conn, &o.read, o.verified, seen)
+	if err != nil {
+		return false, passing(err)
+	}
+	if reset != nil && reset.Mixed {
+		if reset, seen, err = s.awaitCleanup(ctx, o, reset); err != nil {
+			return false, err
+		}
+	}
+	if reset != nil {
+		return false, s.handleReset(ctx, o, reset, seen)
+	}
+	o.verified = seen.Now
+	o.ages.sample(max(seen.Highest, o.read.Done), &o.acked, time.Now())
+	if last := seen.Vacant(&o.read); last > o.read.Vacated() {
+		err = s.note(entry{of: o, at: last, kind: vacated}, h)
+	}
+	return err == nil, err
+}
 
 // changed ends the session: the next one looks at the table anew, and says what to do.
 func changed(err error) error {

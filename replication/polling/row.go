@@ -6,94 +6,137 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // errLeaseLost is returned when another relay has taken over, or the server is not the
 // one that it was: what this process remembers counts for nothing then.
-var errLeaseLost = replication.Transient.Problem("lease_lost", "another relay has taken the lease or changed the mode, or the database has gone back in time; beginning again with what the progress table says")
+var errLeaseLost = replication.Transient.Problem("lease_lost", "the progress row was changed by another relay, an operator or a failover; resuming from the stored progress")
 
-// A table's row of progress says how far it is relayed, who is responsible, and until when.
+// ErrModeChanged is returned by Open and Cross when the progress table names the other mode.
+// The caller should call ModeOf again.
+var ErrModeChanged = replication.Transient.Problem("lease_lost", "another relay has switched the mode")
 
-// row is one that this process has taken.
-type row struct {
-	version int64
-	progress
-	owner string        // before
-	until pglogrepl.LSN // filter_until; 0 for none
-}
-
-// takeSQL takes the rows of all tables or of none. It skips those that somebody is
-// changing, so nobody waits for it.
+// takeSQL acquires the rows of all tables or of none, unless they changed after they were
+// loaded. It never waits for a lock. A filter_until in the future is that of another server.
 const takeSQL = `WITH free AS MATERIALIZED (
-	SELECT outbox, owner FROM $progress WHERE name = $1 AND outbox = ANY ($4::oid[]) AND mode = $5 AND (lease_until < clock_timestamp() OR owner = $2) FOR UPDATE SKIP LOCKED
+	SELECT outbox FROM $progress WHERE name = $1 AND (outbox::oid, xmin::text::int8) IN (SELECT * FROM unnest($4::oid[], $5::int8[]))
+		AND (lease_until < clock_timestamp() OR owner = $2) FOR UPDATE SKIP LOCKED
 )
-UPDATE $progress r SET owner = $2, version = r.version + 1, lease_until = clock_timestamp() + $3 FROM free
-WHERE r.name = $1 AND r.outbox = free.outbox AND (SELECT count(*) FROM free) = cardinality($4::oid[])
-RETURNING r.outbox::oid, r.version, r.done, r.gap_lo, r.gap_hi, coalesce(free.owner, ''), coalesce(filter_until, '0/0')::text`
+UPDATE $progress r SET owner = $2, version = version + 1, lease_until = clock_timestamp() + $3,
+	filter_until = CASE WHEN filter_until <= pg_current_wal_insert_lsn() THEN filter_until END $checkpoint
+FROM free WHERE r.name = $1 AND r.outbox = free.outbox AND (SELECT count(*) FROM free) = cardinality($4::oid[])`
 
-// take takes the rows, by the tables' OIDs, if it is a mode's turn and nobody has a lease. There are none if not.
-func (c *Config) take(ctx context.Context, conn *pgx.Conn, mode Mode, lease time.Duration, tables []uint32) (map[uint32]row, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	taken := make(map[uint32]row)
-	var oid uint32
-	var r row
-	var lo, hi []int64
-	err := replication.EachRow(ctx, conn, []any{&oid, &r.version, &r.done, &lo, &hi, &r.owner, &r.until}, func() error {
-		r.gaps = nil
-		for i := range min(len(lo), len(hi)) {
-			r.gaps = append(r.gaps, span{lo[i], hi[i]})
-		}
-		taken[oid] = r
-		return nil
-	}, c.fill(takeSQL), c.Name, c.Owner, lease, tables, string(mode))
-	if err != nil {
-		return nil, passing(fmt.Errorf("take the turn: %w", err))
+// checkpointSQL completes takeSQL. It tells the pruner, and later sessions, whether the row
+// will be kept current.
+func (c *Config) checkpointSQL(mode Mode) string {
+	switch {
+	case mode == Streams:
+		return `, checkpoint_at = NULL, slot_seen = NULL, doubt = NULL, start_position = NULL`
 	}
-	return taken, nil
+	return `, checkpoint_at = NULL`
 }
 
-// lead waits until this process has the lease.
-func (s *Source) lead(ctx context.Context) error {
-	for {
-		leads, err := s.take(ctx)
-		if err != nil || leads {
+// take acquires the progress rows, and returns them by table, with their previous Owner and
+// XID. It returns none if another relay holds the lease.
+func (c *Config) take(ctx context.Context, conn *pgx.Conn, mode Mode, lease time.Duration, tables []uint32) (taken map[uint32]*progress.Row, err error) {
+	err = pinned(ctx, conn, func(ctx context.Context) error {
+		before, err := c.store().LoadSummary(ctx, conn)
+		if err != nil {
 			return err
+		}
+		if err := c.checkRows(before, mode, tables); err != nil {
+			return err
+		}
+		var oids []uint32
+		var xids []int64
+		checkpoint := ""
+		for _, r := range before {
+			oids, xids = append(oids, r.OID), append(xids, int64(r.XID))
+			if r.Migrated {
+				checkpoint = c.checkpointSQL(mode)
+			}
+		}
+		tag, err := conn.Exec(ctx, c.fill(strings.Replace(takeSQL, "$checkpoint", checkpoint, 1)), c.Name, c.Owner, lease, oids, xids)
+		if err != nil {
+			return fmt.Errorf("acquire the lease: %w", err)
+		}
+		if tag.RowsAffected() == 0 {
+			return nil
+		}
+		rows, err := c.store().Load(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if err := c.checkRows(rows, mode, tables); err != nil {
+			return err
+		}
+		taken = make(map[uint32]*progress.Row)
+		for i, r := range rows {
+			r.Owner, r.XID = before[i].Owner, before[i].XID
+			taken[r.OID] = &r
+		}
+		return nil
+	})
+	return taken, err
+}
+
+// checkRows returns an error if waiting for the lease of these rows is pointless.
+func (c *Config) checkRows(rows []progress.Row, mode Mode, tables []uint32) error {
+	if len(rows) != len(tables) {
+		return errLeaseLost
+	}
+	for _, r := range rows {
+		switch {
+		case !slices.Contains(tables, r.OID):
+			return errLeaseLost
+		case r.Halted != "":
+			return changed(errors.New(r.Halted))
+		case r.Mode != rows[0].Mode:
+			return c.problem("polling_setup", remedy(
+				fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first is safe, but may send duplicates", c.Name, c.Progress),
+				c.fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(c.Name)))
+		}
+	}
+	if rows[0].Mode != string(mode) {
+		return ErrModeChanged
+	}
+	return nil
+}
+
+// lead waits until this process has the lease, and returns the progress rows.
+func (s *Source) lead(ctx context.Context) (map[uint32]*progress.Row, error) {
+	for {
+		requested := time.Now()
+		rows, err := s.cfg.take(ctx, s.conn, Polls, s.cfg.Lease, s.tables())
+		if err != nil {
+			return nil, err
+		}
+		if len(rows) > 0 {
+			for _, o := range s.outboxes {
+				o.stored, o.writtenAt = newStoredRow(rows[o.oid]), requested
+			}
+			if previous := rows[s.outboxes[0].oid].Owner; previous != "" && previous != s.cfg.Owner {
+				s.report.TookOver(previous)
+			}
+			return rows, nil
 		}
 		owner, left, err := s.leader(ctx)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		s.report.WaitingForLease(owner, left)
 		// With jitter, so that those who wait do not ask in step.
 		if err := wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-}
-
-func (s *Source) take(ctx context.Context) (bool, error) {
-	asked := time.Now()
-	taken, err := s.cfg.take(ctx, s.conn, Polls, s.cfg.Lease, s.tables())
-	if err != nil || len(taken) == 0 {
-		return false, err
-	}
-	before := ""
-	for _, o := range s.outboxes {
-		r := taken[o.oid]
-		o.version, o.writtenAt, before = r.version, asked, r.owner
-		o.read, o.acked = r.progress, progress{done: r.done, gaps: slices.Clone(r.gaps)}
-	}
-	if before != "" && before != s.cfg.Owner {
-		s.report.TookOver(before)
-	}
-	return true, nil
 }
 
 // leader names who keeps this process from the lease.
@@ -101,58 +144,14 @@ func (s *Source) leader(ctx context.Context) (owner string, left time.Duration, 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	err = s.conn.QueryRow(ctx, s.cfg.fill(`SELECT coalesce(owner, ''), greatest(lease_until - clock_timestamp(), '0') FROM $progress
-		WHERE name = $1 AND lease_until <> '-infinity' ORDER BY lease_until DESC LIMIT 1`), s.cfg.Name).Scan(&owner, &left)
+		WHERE name = $1 AND isfinite(lease_until) ORDER BY lease_until DESC LIMIT 1`), s.cfg.Name).Scan(&owner, &left)
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = nil // given back meanwhile
 	}
 	if err != nil {
-		return "", 0, fmt.Errorf("ask who has the lease: %w", err)
+		return "", 0, fmt.Errorf("look up the lease: %w", err)
 	}
 	return owner, left, nil
-}
-
-// record is what a row of progress is to say.
-type record struct {
-	of      *table
-	version int64 // that the row must have
-	at      *progress
-	begun   bool // the rows from before are done with
-}
-
-// noteSQL changes a row that is as this process left it. $8 is the mode from now on, and $9 the lease, NULL to give it back.
-const noteSQL = `UPDATE $progress SET version = version + 1, done = $5, gap_lo = $6::text::int8[], gap_hi = $7::text::int8[], fresh = fresh AND NOT $10,
-	filter_until = CASE WHEN mode = $8 THEN filter_until WHEN $8 = 'replication' THEN pg_current_wal_insert_lsn() END, mode = $8,
-	owner = CASE WHEN $9::interval IS NOT NULL THEN owner END, lease_until = coalesce(clock_timestamp() + $9::interval, '-infinity')
-	WHERE name = $1 AND outbox = $2::oid AND owner = $3 AND version = $4`
-
-// note writes a record.
-func (c *Config) note(ctx context.Context, conn *pgx.Conn, r record, mode Mode, lease *time.Duration) error {
-	lo, hi := r.at.arrays()
-	tag, err := conn.Exec(ctx, c.fill(noteSQL), c.Name, r.of.oid, c.Owner, r.version, r.at.done, string(lo), string(hi), string(mode), lease, r.begun)
-	if err != nil {
-		return passing(fmt.Errorf("note the progress of %s: %w", r.of, err))
-	}
-	if tag.RowsAffected() == 0 {
-		return errLeaseLost
-	}
-	return nil
-}
-
-// leave gives the lease of all tables back, or of none, and the turn to a mode.
-func (c *Config) leave(ctx context.Context, conn *pgx.Conn, to Mode, records []record) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, `SET LOCAL synchronous_commit = on`); err != nil {
-			return err
-		}
-		for _, r := range records {
-			if err := c.note(ctx, conn, r, to, nil); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 // write notes what is acknowledged, and renews the lease.
@@ -160,7 +159,7 @@ func (s *Source) write(ctx context.Context, o *outbox) error {
 	ctx, cancel := asking(ctx)
 	defer cancel()
 	asked := time.Now()
-	if err := s.cfg.note(ctx, s.conn, o.record(), Polls, &s.cfg.Lease); err != nil {
+	if err := o.stored.save(ctx, s.conn, &s.cfg, o.record(s.cfg.Lease)); err != nil {
 		return err
 	}
 	o.wrote(asked)
@@ -171,7 +170,7 @@ func (s *Source) write(ctx context.Context, o *outbox) error {
 func (s *Source) keep(ctx context.Context) error {
 	for _, o := range s.outboxes {
 		age := time.Since(o.writtenAt)
-		if age < s.cfg.Lease/3 && !(o.unwritten && age > writeAfter) {
+		if age < s.cfg.Lease/3 && !o.stored.urgent && (!o.unwritten || age <= writeAfter) {
 			continue
 		}
 		if err := s.write(ctx, o); err != nil {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -22,14 +22,55 @@ func (s *Source) older(ctx, stop context.Context, o *outbox, h replication.Handl
 	if s.cfg.Before {
 		s.report.SnapshotBegins(o.String())
 		if err := s.snapshot(ctx, stop, o, h); err != nil {
-			return fmt.Errorf("read the rows that %s held before: %w", o, err)
+			return fmt.Errorf("read the snapshot of %s: %w", o, err)
 		}
+		o.snapshotted = true
 	}
 	o.fresh = false
 	return s.note(entry{of: o, kind: snapshotted}, h)
 }
 
-// snapshot reads them over a connection of its own, whose transaction stays open, while
+// snapshotAcknowledged has the end of the snapshot recorded without delay.
+func (o *outbox) snapshotAcknowledged() {
+	o.begun = true
+	if o.snapshotted {
+		o.stored.urgent = true
+		o.log.Info().Msg("snapshot complete: all of its events are acknowledged")
+	}
+}
+
+// maxCounted bounds the count of older rows, so that a large table does not delay the start.
+const maxCounted = 100_000
+
+// warnAboutOlderRows logs the rows that predate the setup, if they are not going to be sent.
+func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progress.Row) error {
+	var last int64
+	var message string
+	switch {
+	case row.Fresh && !s.cfg.Before:
+		last, message = row.Done, "rows that were in the table before polling was set up are not sent"
+	case !row.Fresh && s.cfg.Before && !row.State.Snapshotted:
+		message = "snapshot.mode initial has no effect after the first start, so rows that predate the setup are not sent now"
+		if row.Start != nil {
+			last = *row.Start
+		}
+	default:
+		return nil
+	}
+	condition := fmt.Sprintf("%s <= %d", replication.Quote(s.cfg.Position), last)
+	var rows int64
+	err := s.conn.QueryRow(ctx, `SELECT count(*) FROM (SELECT FROM `+o.quoted()+` WHERE `+condition+` LIMIT $1) older`, maxCounted).Scan(&rows)
+	if err != nil {
+		return fmt.Errorf("count the rows of %s that predate the setup: %w", o, err)
+	}
+	if rows > 0 {
+		o.log.Warn().Int64("rows_before", rows).Bool("count_truncated", rows == maxCounted).
+			Msgf("%s; to send them, run outbox-relay with -resend '%s'", message, condition)
+	}
+	return nil
+}
+
+// snapshot reads the older rows over a connection of its own, whose transaction stays open, while
 // the lease is kept over the other.
 func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Handler) error {
 	conn, err := s.cfg.Dial(ctx)
@@ -40,7 +81,8 @@ func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Ha
 	if err := replication.BeginReading(ctx, conn, ""); err != nil {
 		return err
 	}
-	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.quoted() + s.cfg.Selection.SQL(fmt.Sprintf("%s <= %d", replication.Quote(s.cfg.Position), o.done))
+	position, selection := replication.Quote(s.cfg.Position), s.cfg.Selection.ByPosition(s.cfg.Position)
+	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.quoted() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
 	rows := 0
 	return replication.ReadRows(ctx, conn, o.rel, sql, func(values []schema.Datum) error {
 		if rows++; rows%olderRows == 0 {
@@ -52,9 +94,8 @@ func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Ha
 		if stop.Err() != nil {
 			return errStopped
 		}
-		s.values = values
-		at := pglogrepl.LSN(s.journal.add(entry{of: o, kind: older}))
-		return s.insert(o, at, at, time.Now(), h)
+		step := s.journal.add(entry{of: o, kind: noChange})
+		return insert(h, replication.Begin{CommitLSN: pglogrepl.LSN(step)}, o.rel, values, step) // no commit time is known
 	})
 }
 

@@ -8,15 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Source reads the outbox tables for as long as it leads. Its methods must be called
-// from one goroutine, but for Leads.
+// from one goroutine, unless they say otherwise.
 //
 // The positions that it gives the Handler are numbers of its own, which rise by one
 // with each row: the order in which rows become visible is not that of their columns.
@@ -30,12 +30,13 @@ type Source struct {
 	until    atomic.Pointer[time.Time] // when the lease ends
 	heardAt  atomic.Pointer[time.Time] // when the server last answered
 
-	leave leave
+	handover handover
+	paused   atomic.Bool // the journal is full
 
-	batch     batch
-	values    []schema.Datum
-	tickedAt  time.Time
-	checkedAt time.Time
+	batch       batch
+	tickedAt    time.Time
+	checkedAt   time.Time
+	describedAt time.Time
 }
 
 // begin is the position before the first row of a session.
@@ -44,8 +45,14 @@ const begin = 1
 // Open connects, checks the tables, and waits until this process leads. The caller
 // must Close the Source.
 func Open(ctx context.Context, cfg Config, report Reporter) (*Source, error) {
-	s := &Source{cfg: cfg, report: report, journal: journal{first: begin + 1}, batch: batch{most: cmp.Or(cfg.Batch, 1000), size: cmp.Or(cfg.BatchSize, 2<<20)}}
-	s.batch.limit = s.batch.most
+	rows := cmp.Or(cfg.Batch, 1000)
+	s := &Source{
+		cfg:      cfg,
+		report:   report,
+		journal:  journal{settled: begin, last: begin},
+		batch:    batch{maxRows: rows, limit: rows, maxBytes: cmp.Or(cfg.BatchSize, 2<<20)},
+		handover: handover{caughtUp: make(chan struct{})},
+	}
 	if err := s.open(ctx); err != nil {
 		s.Close() //nolint:errcheck // the first error counts
 		return nil, err
@@ -59,15 +66,26 @@ func (s *Source) open(ctx context.Context) (err error) {
 	}
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	tables, err := s.cfg.tablesOf(asking, s.conn)
+	tables, err := s.cfg.pollable(asking, s.conn)
 	if err != nil {
 		return err
 	}
 	for _, t := range tables {
-		s.outboxes = append(s.outboxes, &outbox{table: *t})
+		log := zerolog.Ctx(ctx).With().Stringer("table", t).Logger()
+		sampled := log.Sample(&zerolog.BurstSampler{Burst: 3, Period: time.Minute})
+		s.outboxes = append(s.outboxes, &outbox{table: *t, log: log, sampledLog: sampled})
 	}
-	if err := s.lead(ctx); err != nil {
+	rows, err := s.lead(ctx)
+	if err != nil {
 		return err
+	}
+	if err := s.describeAll(ctx); err != nil {
+		return err
+	}
+	for _, o := range s.outboxes {
+		if err := s.resume(ctx, o, rows[o.oid]); err != nil {
+			return err
+		}
 	}
 	s.fence()
 	s.heard()
@@ -100,6 +118,20 @@ func (s *Source) Describe(ctx context.Context, rel *schema.Relation) error {
 
 // LastReceived is when the server last answered. Any goroutine may ask.
 func (s *Source) LastReceived() time.Time { return *s.heardAt.Load() }
+
+// Unhealthy returns why events do not flow although the Source runs, or nil. It is safe for
+// concurrent use.
+func (s *Source) Unhealthy() error {
+	if s.paused.Load() {
+		return errors.New("polling is paused until the oldest event in flight is acknowledged")
+	}
+	for _, o := range s.outboxes {
+		if o.vanished.ongoing() {
+			return fmt.Errorf("events in %s are deleted before they can be polled; leave deleting to outbox-pruner, or use -mode replication", o)
+		}
+	}
+	return nil
+}
 
 func (s *Source) heard() {
 	now := time.Now()
@@ -146,25 +178,14 @@ func (s *Source) run(ctx, stop context.Context, h replication.Handler) error {
 		if err := s.tick(ctx, h); err != nil {
 			return err
 		}
-		if err := s.recheck(ctx, stop, h); errors.Is(err, errStopped) {
+		result, err := s.round(ctx, stop, h)
+		if errors.Is(err, errStopped) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil || s.handover.complete {
 			return err
 		}
-		last, err := s.mayLeave(ctx)
-		if err != nil {
-			return err
-		}
-		s.leave.more = false
-		found, err := s.poll(ctx, h)
-		if err != nil {
-			return err
-		}
-		if last && !s.leave.more {
-			s.leave.left = true
-			return nil
-		}
-		if found {
+		if result != noRows {
 			idle = firstPause
 			continue
 		}
@@ -174,6 +195,26 @@ func (s *Source) run(ctx, stop context.Context, h replication.Handler) error {
 		}
 		idle = min(idle*5/4, s.cfg.Pause)
 	}
+}
+
+// round does the work that is due, and reads once from each table.
+func (s *Source) round(ctx, stop context.Context, h replication.Handler) (outcome, error) {
+	s.paused.Store(len(s.journal.entries) >= maxJournal)
+	if s.paused.Load() {
+		s.heard()
+		return noRows, s.sampleBacklog(ctx)
+	}
+	if err := s.recheck(ctx, stop, h); err != nil {
+		return noRows, err
+	}
+	if err := s.prepareHandover(ctx); err != nil {
+		return noRows, err
+	}
+	result, err := s.poll(ctx, h)
+	if err == nil && result != moreRows {
+		s.handover.drained(s.journal.last)
+	}
+	return result, err
 }
 
 // wait pauses until stop is done at the latest, and returns why ctx is, if it is.
@@ -192,6 +233,7 @@ func wait(ctx, stop context.Context, d time.Duration) error {
 // does in time.
 func (s *Source) tick(ctx context.Context, h replication.Handler) error {
 	s.journal.settle(uint64(h.Confirmed()))
+	s.handover.acknowledged(s.journal.settled)
 	if err := s.keep(ctx); err != nil {
 		return err
 	}
@@ -202,142 +244,53 @@ func (s *Source) tick(ctx context.Context, h replication.Handler) error {
 	return h.Tick()
 }
 
-// poll reads once from each table, and reports whether there were rows.
-func (s *Source) poll(ctx context.Context, h replication.Handler) (found bool, err error) {
-	for _, o := range s.outboxes {
-		if !o.wanted {
-			continue
-		}
-		some, err := s.pollOne(ctx, o, h)
-		if err != nil {
-			return false, err
-		}
-		found = found || some
-	}
-	s.heard()
-	return found, nil
-}
-
-func (s *Source) pollOne(ctx context.Context, o *outbox, h replication.Handler) (found bool, err error) {
-	asking, cancel := asking(ctx)
-	defer cancel()
-	if len(o.read.gaps) == 0 {
-		o.closing = closing{}
-		if ready, err := o.ready(asking, s.conn); err != nil || !ready {
-			return false, err
-		}
-	} else if time.Since(o.askedAt) >= gapEvery {
-		o.askedAt = time.Now()
-		if err := o.closing.ask(asking, s.conn, o.oid, o.read.done); err != nil {
-			return false, err
-		}
-	}
-	if err := o.fetch(asking, s, &s.batch); err != nil {
-		return false, err
-	}
-	s.fence()
-	if s.batch.restarted {
-		s.checkedAt = time.Time{} // which finds out what it means
-		return true, nil
-	}
-	return s.batch.rows() > 0, s.hand(o, h)
-}
-
-// hand gives the rows of the batch on, each as a transaction of its own, and closes
-// the gaps that it has proven empty.
-func (s *Source) hand(o *outbox, h replication.Handler) error {
-	now, last := time.Now(), int64(0)
-	err := s.batch.each(s.values, func(values []schema.Datum) (err error) {
-		s.values = values
-		if last, err = parse(values[o.at]); err != nil {
-			return fmt.Errorf("read new rows of %s: column %s: %w", o.rel, o.rel.Columns[o.at].Name, err)
-		}
-		return s.insert(o, pglogrepl.LSN(last), pglogrepl.LSN(s.journal.add(entry{of: o, at: last})), now, h)
-	})
-	if err != nil {
-		return err
-	}
-	if s.batch.rows() > 0 {
-		o.lost = o.read.lost
-	}
-	proven := o.closing.proven
-	if s.batch.full() { // it says nothing about what comes after its last row
-		s.leave.more = true
-		proven = min(proven, last)
-	}
-	if len(o.read.gaps) > 0 && o.read.gaps[0].lo <= proven {
-		err = s.note(entry{of: o, at: proven, kind: dropped}, h)
-	}
-	h.Flush()
-	return err
-}
-
-// insert hands s.values on, as a transaction with this name and end.
-func (s *Source) insert(o *outbox, name, end pglogrepl.LSN, now time.Time, h replication.Handler) error {
-	if err := h.Begin(replication.Begin{CommitLSN: name, CommitTime: now}); err != nil {
-		return err
-	}
-	if err := h.Insert(o.rel, s.values); err != nil {
-		return err
-	}
-	return h.Commit(replication.Commit{CommitLSN: name, EndLSN: end})
-}
-
-// note takes a step of progress that has no row.
-func (s *Source) note(e entry, h replication.Handler) error {
-	return h.Keepalive(pglogrepl.LSN(s.journal.add(e)))
-}
-
-// parse reads a position, without the garbage that strconv would make of the row.
-func parse(d schema.Datum) (n int64, err error) {
-	for _, c := range d.Bytes {
-		if c < '0' || c > '9' || n > (1<<63-1-9)/10 {
-			return 0, fmt.Errorf("%q is no position", d.Bytes)
-		}
-		n = 10*n + int64(c-'0')
-	}
-	return n, nil
-}
-
 // Wait blocks until room is readable (nil) or ctx is done (its cause), while the lease
 // is kept. A Handler waits with it for the stages behind it.
 func (s *Source) Wait(ctx context.Context, room <-chan struct{}, h replication.Handler) error {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
-	for {
+	// A series of short waits must renew the lease, too.
+	for due := time.Since(s.tickedAt) >= tickEvery; ; due = true {
+		if due {
+			if err := s.tick(ctx, h); err != nil {
+				return because(ctx, err)
+			}
+			if err := s.sampleBacklog(ctx); err != nil {
+				return because(ctx, err)
+			}
+			s.heard() // nobody reads, so silence says nothing
+		}
 		select {
 		case <-room:
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-ticker.C:
-			if err := s.tick(ctx, h); err != nil {
-				return because(ctx, err)
-			}
-			s.heard() // nobody reads, so silence says nothing
 		}
 	}
 }
 
-// Finish notes what is acknowledged for the last time, and gives the lease back, so
-// that the next relay need not wait for its end; or the turn, if this was asked for.
+// Finish records what is acknowledged and releases the lease, so that the next relay need not
+// wait. If Run completed a HandOver and everything is acknowledged, it also switches the mode.
 func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	s.journal.settle(uint64(h.Confirmed()))
-	var records []record
-	for _, o := range s.outboxes {
-		records = append(records, o.record())
-	}
-	to := Polls
-	if s.leave.left {
-		to = Streams
-	}
-	return s.cfg.leave(ctx, s.conn, to, records)
+	return pinned(ctx, s.conn, func(ctx context.Context) error {
+		if s.handover.complete && len(s.journal.entries) == 0 {
+			return s.switchToReplication(ctx)
+		}
+		for _, o := range s.outboxes {
+			if err := o.stored.release(ctx, s.conn, &s.cfg, o.record(0), Polls); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Done is how far each table was acknowledged when its progress was last counted.
 func (s *Source) Done() (tables []string) {
 	for _, o := range s.outboxes {
-		tables = append(tables, fmt.Sprintf("%s %d", o, o.acked.done))
+		tables = append(tables, fmt.Sprintf("%s %d", o, o.acked.Done))
 	}
 	return tables
 }

@@ -3,7 +3,6 @@ package polling
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,6 +20,16 @@ type Sample struct {
 	Leader  string // owner of the lease; "" if nobody has it
 	Waiting int64  // numbers drawn that are not done: events, and some that were rolled back
 	Gaps    int64  // of these, those below an event that is done
+
+	positions *map[string]int64 // a pointer keeps Sample comparable
+}
+
+// Positions returns the stored position of each table, by its name.
+func (s Sample) Positions() map[string]int64 {
+	if s.positions == nil {
+		return nil
+	}
+	return *s.positions
 }
 
 // Watch takes a sample at once and then every interval, until ctx is done.
@@ -53,7 +62,7 @@ func (c *Config) sample(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, Sample)
 			return nil, s
 		}
 	}
-	tables, err := c.tablesOf(ctx, conn)
+	tables, err := c.pollable(ctx, conn)
 	var problem *replication.Problem
 	switch {
 	case errors.As(err, &problem):
@@ -62,8 +71,11 @@ func (c *Config) sample(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, Sample)
 		replication.CloseSQL(conn) //nolint:errcheck // the error says why
 		return nil, Sample{At: s.At, Err: err}
 	}
+	positions := make(map[string]int64)
+	s.positions = &positions
 	for _, t := range tables {
-		s.Waiting += t.last - t.done + t.gaps
+		positions[t.String()] = t.done
+		s.Waiting += max(t.last-t.done, 0) + t.gaps
 		s.Gaps += t.gaps
 		s.Leader = t.owner
 	}
@@ -82,6 +94,9 @@ func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := pinned(ctx, conn, func(ctx context.Context) error { return cfg.checkHalted(ctx, conn, true) }); err != nil {
+		return nil, err
+	}
 	var relations []*schema.Relation
 	for _, t := range tables {
 		rel, err := replication.DescribeTable(ctx, conn, t.oid)
@@ -93,11 +108,8 @@ func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
 	return relations, nil
 }
 
-const deliveredSQL = `EXISTS (SELECT FROM (VALUES (coalesce(pg_partition_root(tableoid), tableoid), $position)) event(parent, at) JOIN $progress p ON p.outbox = parent WHERE p.name = $name
-	AND (p.mode = 'replication' OR at <= p.done AND NOT EXISTS (SELECT FROM unnest(p.gap_lo, p.gap_hi) gap(lo, hi) WHERE at BETWEEN lo AND hi)))`
-
 // Delivered is a condition for the rows of an outbox table that are done, or none of polling's.
 // A transaction that reads rows by it has the progress of the same moment.
 func (c *Config) Delivered() string {
-	return strings.NewReplacer("$name", replication.Literal(c.Name), "$position", replication.Quote(c.Position)).Replace(c.fill(deliveredSQL))
+	return c.store().Delivered()
 }

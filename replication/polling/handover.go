@@ -1,0 +1,110 @@
+package polling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+// handover is the state of a switch from polling to replication.
+type handover struct {
+	caughtUp   chan struct{}
+	backlogEnd uint64 // the journal's last step when the tables were first drained
+	announced  bool   // caughtUp is closed
+
+	requested atomic.Bool
+	lsn       pglogrepl.LSN // a WAL position after the slot's creation
+	writers   writerWait    // that were open then
+	checkedAt time.Time
+	final     bool // they have ended
+	complete  bool // and their rows have been read
+}
+
+// CaughtUp is closed once the rows that were waiting when the Source opened are acknowledged.
+// A slot that is created earlier retains WAL for as long as the brokers are unavailable.
+func (s *Source) CaughtUp() <-chan struct{} { return s.handover.caughtUp }
+
+// HandOver requests the switch to replication. The slot must exist. Run returns once it has read
+// every row that the slot lacks, and Finish then switches the mode. It is safe for concurrent use.
+func (s *Source) HandOver() { s.handover.requested.Store(true) }
+
+// drained notes that every visible row has been read, up to a step of the journal.
+func (h *handover) drained(step uint64) {
+	if h.backlogEnd == 0 {
+		h.backlogEnd = step
+	}
+	h.complete = h.final
+}
+
+func (h *handover) acknowledged(step uint64) {
+	if !h.announced && h.backlogEnd != 0 && step >= h.backlogEnd {
+		h.announced = true
+		close(h.caughtUp)
+	}
+}
+
+// prepareHandover checks on the writers that were open when the switch was requested. A commit
+// that precedes the slot may still be invisible, for example while it waits for a standby.
+func (s *Source) prepareHandover(ctx context.Context) (err error) {
+	h := &s.handover
+	if h.final || !h.requested.Load() || time.Since(h.checkedAt) < gapEvery {
+		return nil
+	}
+	h.checkedAt = time.Now()
+	if h.lsn == 0 {
+		if h.lsn, err = currentLSN(ctx, s.conn); err != nil {
+			return err
+		}
+	}
+	if h.final, err = h.writers.ended(ctx, s.conn, s.tables()); err != nil {
+		return err
+	}
+	if !h.final {
+		s.report.WaitingToLeave(len(h.writers.left))
+		return nil
+	}
+	for _, o := range s.outboxes { // the last chance to find late rows
+		o.tracker.empty, o.sweep = 0, sweep{}
+	}
+	return nil
+}
+
+// switchToReplication must run in a transaction. The stream will drop the positions that were
+// polled, up to this moment, so the numbering must not have changed since the last read.
+func (s *Source) switchToReplication(ctx context.Context) error {
+	for _, o := range s.outboxes {
+		r := o.record(0)
+		r.state.Swept = s.handover.lsn
+		if err := o.stored.release(ctx, s.conn, &s.cfg, r, Streams); err != nil {
+			return err
+		}
+		seen, err := o.numbered.Observe(ctx, s.conn, &o.acked, progress.Shallow)
+		if err != nil {
+			return err
+		}
+		reset, err := o.numbered.Check(ctx, s.conn, &o.acked, o.verified, seen)
+		if err != nil {
+			return err
+		}
+		if reset != nil {
+			return changed(errors.New(reset.Reason))
+		}
+	}
+	return nil
+}
+
+func currentLSN(ctx context.Context, conn *pgx.Conn) (lsn pglogrepl.LSN, err error) {
+	ctx, cancel := asking(ctx)
+	defer cancel()
+	if err := conn.QueryRow(ctx, `SELECT pg_current_wal_insert_lsn()::text`).Scan(&lsn); err != nil {
+		return 0, fmt.Errorf("read the current WAL position: %w", err)
+	}
+	return lsn, nil
+}

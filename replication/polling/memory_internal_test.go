@@ -1,0 +1,64 @@
+package polling
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+func TestJournalReplaysExactlyTheAcknowledgedSteps(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(5, 6))
+	o := &outbox{numbered: new(progress.Table)}
+	var j journal
+	history := []progress.Cursor{{}}
+	for range 2000 {
+		e := entry{of: o, kind: rowRead, at: o.read.Done + 1}
+		if random.IntN(4) == 0 {
+			e.kind, e.at = step(random.IntN(int(snapshotted))), max(1, o.read.Done+random.Int64N(20)-15)
+		}
+		j.add(e)
+		history = append(history, o.read.Clone())
+		if random.IntN(8) == 0 {
+			confirmed := j.settled + random.Uint64N(j.last-j.settled+1)
+			j.settle(confirmed)
+			if want := history[confirmed]; o.acked.Done != want.Done || !slices.Equal(o.acked.Gaps, want.Gaps) || !slices.Equal(o.acked.Skipped, want.Skipped) {
+				t.Fatalf("step %d: acknowledged %+v, want %+v", confirmed, o.acked, want)
+			}
+		}
+	}
+}
+
+func TestJournalStaysSmallBehindABlockedEvent(t *testing.T) {
+	t.Parallel()
+	var j journal
+	o := new(outbox)
+	for position := range int64(100_000) {
+		j.add(entry{of: o, kind: rowRead, at: position + 1, anchor: new(progress.Anchor)})
+	}
+	if len(j.entries) > maxAnchors {
+		t.Errorf("%d entries", len(j.entries))
+	}
+}
+
+func TestCrossingDoesNotAccumulateRollbacks(t *testing.T) {
+	t.Parallel()
+	rel := &schema.Relation{OID: 1, Columns: []schema.Column{{Name: DefaultPosition}}}
+	for name, trackFrom := range map[string]pglogrepl.LSN{"after a mode switch": 0} {
+		table := &crossed{polled: &progress.Row{FilterUntil: 100}, trackFrom: trackFrom}
+		c := &Crossing{cfg: Config{Position: DefaultPosition}, tables: map[uint32]*crossed{rel.OID: table}}
+		for position := int64(2); position <= 1000; position += 2 {
+			if done, err := c.Done(rel, []schema.Datum{{Kind: schema.Text, Bytes: integer(position)}}, pglogrepl.LSN(position)); done || err != nil {
+				t.Fatalf("position %d: %t, %v", position, done, err)
+			}
+		}
+		if len(table.streamed) > 0 {
+			t.Errorf("%s: %d ranges are retained", name, len(table.streamed))
+		}
+	}
+}

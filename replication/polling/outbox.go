@@ -1,0 +1,63 @@
+package polling
+
+import (
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// outbox is the state of one polled table.
+type outbox struct {
+	table
+	log        zerolog.Logger
+	sampledLog zerolog.Logger
+
+	numbered   *progress.Table
+	rel        *schema.Relation
+	definition string // that rel was described under
+	announced  bool   // the Handler knows rel
+	wanted     bool
+	queries    queries
+
+	read     progress.Cursor
+	acked    progress.Cursor
+	verified progress.Horizon
+	backlog  bool // the last read was full
+
+	stored    storedRow
+	unwritten bool      // acked has moved since it was written
+	writtenAt time.Time // when the last lease renewal was requested
+
+	begun       bool // the rows that predate the setup are acknowledged, or not wanted
+	snapshotted bool // they were sent
+
+	tracker  gapTracker
+	sweep    sweep
+	ages     ages
+	vanished vanished
+}
+
+// state is what the next leader needs to know besides the cursor.
+func (o *outbox) state() progress.State {
+	return progress.State{
+		Origin:      o.numbered.Origin,
+		Verified:    o.verified,
+		Activity:    o.vanished.baseline,
+		Backlog:     o.ages.summary(),
+		Snapshotted: o.snapshotted && o.begun,
+	}
+}
+
+// record is the acknowledged progress, to be stored with a lease.
+func (o *outbox) record(lease time.Duration) record {
+	return record{cursor: &o.acked, state: o.state(), begun: o.begun, lease: lease}
+}
+
+// wrote notes that the progress row was updated and the lease renewed.
+func (o *outbox) wrote(requested time.Time) {
+	o.stored.version++
+	o.writtenAt, o.unwritten = requested, o.stored.deferred
+}

@@ -1,0 +1,182 @@
+package polling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+// resume continues from a stored row, after checking that it still fits the table's numbering.
+func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error {
+	o.fresh, o.snapshotted, o.begun = row.Fresh, row.State.Snapshotted, !row.Fresh
+	o.acked, o.ages.sightings = row.Clone(), row.State.Backlog
+	if row.State.Origin == o.numbered.Origin {
+		o.verified = row.State.Verified
+	}
+	var seen *progress.Observation
+	var reset *progress.Reset
+	err := pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+		if seen, reset, err = o.numbered.CheckRow(ctx, s.conn, row); err != nil || reset != nil {
+			return err
+		}
+		o.verified = seen.Now
+		o.acked.Vacate(seen.Vacant(&row.Cursor))
+		if err := s.completeState(ctx, o, row.State, seen); err != nil {
+			return err
+		}
+		return s.warnAboutOlderRows(ctx, o, row)
+	})
+	o.read = o.acked.Clone()
+	if err != nil || reset == nil {
+		return err
+	}
+	return s.handleReset(ctx, o, reset, seen)
+}
+
+// completeState derives from the table what the progress row does not store.
+func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.State, seen *progress.Observation) error {
+	activity, err := o.numbered.Activity(ctx, s.conn)
+	if err != nil {
+		return err
+	}
+	baseline := activity
+	switch stored.Origin {
+	case o.numbered.Origin:
+		baseline = stored.Activity
+	case progress.Origin{}: // a new row, or one without the optional columns
+		baseline.Deleted = 0
+		skipped, err := o.numbered.FindSkipped(ctx, s.conn, o.acked.Settled())
+		if err != nil {
+			return err
+		}
+		o.acked.Skipped.Add(skipped...)
+	}
+	o.vanished.start(&o.acked, seen.Last, baseline, activity)
+	if o.acked.Anchor == nil {
+		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, progress.Range{Lo: 1, Hi: o.acked.Settled()}, nil)
+	}
+	return err
+}
+
+// cleanupGrace is how long old rows may outlast a reset of the sequence without halting the relay.
+const cleanupGrace = time.Second
+
+// awaitCleanup gives a Mixed reset time to become a clean one. setval takes effect at once,
+// while a DELETE in the same transaction is visible only after the commit.
+func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *progress.Reset) (reset *progress.Reset, seen *progress.Observation, err error) {
+	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && wait(ctx, ctx, gapEvery) == nil; {
+		err = pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+			if seen, err = o.numbered.Observe(ctx, s.conn, &o.read, progress.Shallow); err == nil {
+				reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
+			}
+			return err
+		})
+		if err != nil || reset != nil && !reset.Mixed && !reset.Harmless {
+			return reset, seen, err
+		}
+	}
+	return mixed, seen, nil
+}
+
+// handleReset rewinds to the first reused position, or halts. Either is stored at once, because
+// the evidence disappears when the sequence catches up.
+func (s *Source) handleReset(ctx context.Context, o *outbox, reset *progress.Reset, seen *progress.Observation) error {
+	o.stored.urgent = true
+	if reset.Mixed {
+		return s.halt(ctx, o, reset.Reason)
+	}
+	from := o.read.Done
+	s.journal.discard(o)
+	o.acked.Rewind(reset.Resume)
+	o.read, o.verified = o.acked.Clone(), seen.Now
+	o.tracker, o.sweep, o.ages = gapTracker{}, sweep{}, ages{}
+	err := pinned(ctx, s.conn, func(ctx context.Context) error {
+		activity, err := o.numbered.Activity(ctx, s.conn)
+		if err != nil {
+			return err
+		}
+		o.vanished.start(&o.read, seen.Last, activity, activity)
+		return s.write(ctx, o)
+	})
+	if err != nil {
+		return err
+	}
+	o.log.Info().Str("reason", reset.Reason).Int64("from", from).Int64("to", o.read.Done).Msg("progress rewound")
+	if !reset.Harmless {
+		s.report.NumberedAnew(o.String(), from)
+	}
+	return nil
+}
+
+// halt keeps every relay and the pruner away from the table until an operator repairs it.
+func (s *Source) halt(ctx context.Context, o *outbox, reason string) error {
+	err := pinned(ctx, s.conn, func(ctx context.Context) error {
+		if err := s.write(ctx, o); err != nil {
+			return err
+		}
+		return o.stored.set(ctx, s.conn, &s.cfg, `owner = $5, lease_until = 'infinity'`, reason)
+	})
+	if err != nil {
+		return err
+	}
+	row := &progress.Row{Migrated: o.stored.migrated, State: o.state()}
+	return s.cfg.problem("polling_setup", s.cfg.reusedPositions(o.numbered, row, reason))
+}
+
+func (c *Config) reusedPositions(t *progress.Table, row *progress.Row, reason string) error {
+	return remedy(fmt.Errorf("polling is halted because positions are being reused: %s. "+
+		"The repair raises the sequence and sends every row from the first reused position, including duplicates", reason),
+		c.store().Repair(t, row))
+}
+
+// pollable returns the outbox tables, if they are set up and none is halted.
+func (c *Config) pollable(ctx context.Context, conn *pgx.Conn) ([]*table, error) {
+	tables, err := c.tablesOf(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	return tables, c.checkHalted(ctx, conn, false)
+}
+
+// checkHalted returns an error with the repair of each halted table. With predict, that includes the
+// tables that a relay would halt.
+func (c *Config) checkHalted(ctx context.Context, conn *pgx.Conn, predict bool) error {
+	load := c.store().LoadSummary
+	if predict {
+		load = c.store().Load
+	}
+	rows, err := load(ctx, conn)
+	if err != nil {
+		return err
+	}
+	var halted []error
+	for _, row := range rows {
+		if row.Halted == "" && (!predict || row.Mode != string(Polls)) {
+			continue
+		}
+		t, err := c.store().Describe(ctx, conn, row.OID)
+		if err != nil {
+			return err
+		}
+		if row.Halted == "" {
+			_, reset, err := t.CheckRow(ctx, conn, &row)
+			if err != nil {
+				return err
+			}
+			if reset == nil || !reset.Mixed {
+				continue
+			}
+			row.Halted = reset.Reason
+		}
+		halted = append(halted, c.reusedPositions(t, &row, row.Halted))
+	}
+	if len(halted) > 0 {
+		return c.problem("polling_setup", errors.Join(halted...))
+	}
+	return nil
+}

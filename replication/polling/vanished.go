@@ -1,0 +1,128 @@
+package polling
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+const (
+	// minVanished is the number of consecutive deleted events that makes the relay not ready.
+	minVanished = 3
+	// longRun is the number of consecutive unused positions that is reported even if a row
+	// follows. A server crash skips up to 32.
+	longRun = 100
+	// statisticsDelay exceeds the time for which an idle backend holds its statistics back.
+	statisticsDelay = 15 * time.Second
+	// vanishingFor is how long the relay stays not ready if no further event arrives or vanishes.
+	vanishingFor = 10 * time.Minute
+)
+
+// vanished detects events that were deleted before they could be read. An unused position
+// alone means nothing: rollbacks, crashes and setval leave them too. It counts only if the
+// table's statistics show that rows were removed as well.
+type vanished struct {
+	// Events after the last row, as with insert-then-delete.
+	lastRow  int64
+	previous progress.Activity // at the last check
+	pruned   int64             // delivered rows up to here were gone by then
+	deleted  int64             // rows that were both inserted and deleted since lastRow
+	reported int64
+	seenAt   atomic.Pointer[time.Time] // of the last report; nil once a row arrives
+
+	// Long runs, as when a cleanup job overtakes the relay.
+	runs      []unusedRun
+	baseline  progress.Activity // from before any unread row was inserted
+	candidate progress.Activity // the next baseline,
+	promoteAt int64             // once this position is settled
+}
+
+type unusedRun struct {
+	progress.Range
+	closedAt time.Time
+}
+
+// start begins at a cursor. last is the sequence's value.
+func (v *vanished) start(c *progress.Cursor, last int64, baseline, now progress.Activity) {
+	v.lastRow, v.pruned, v.deleted, v.reported, v.runs = c.Done, c.Vacated(), 0, 0, nil
+	v.previous, v.baseline, v.candidate, v.promoteAt = now, baseline, now, last
+}
+
+func (v *vanished) rowRead(position int64) {
+	v.lastRow, v.deleted, v.reported = max(v.lastRow, position), 0, 0
+	v.seenAt.Store(nil)
+}
+
+func (v *vanished) gapsClosed(gaps progress.Ranges) {
+	for _, gap := range gaps {
+		if gap.Len() >= longRun {
+			v.runs = append(v.runs, unusedRun{gap, time.Now()})
+		}
+	}
+}
+
+// ongoing reports whether all recent events have vanished. It is safe for concurrent use.
+func (v *vanished) ongoing() bool {
+	at := v.seenAt.Load()
+	return at != nil && time.Since(*at) < vanishingFor
+}
+
+// checkTail returns the number of events that have newly vanished after the last row.
+func (v *vanished) checkTail(c *progress.Cursor, last int64, now progress.Activity) int64 {
+	// A backend reports a transaction's inserts and deletes together. While old rows are
+	// being pruned, rollbacks would look the same.
+	pruned := min(c.Vacated(), v.lastRow)
+	if pruned <= v.pruned {
+		both := min(now.Inserted-v.previous.Inserted, now.Deleted-v.previous.Deleted)
+		v.deleted = min(v.deleted+max(both, 0), last-v.lastRow)
+	}
+	v.previous, v.pruned = now, pruned
+
+	total := min(v.deleted, c.Settled()-v.lastRow)
+	if total < minVanished || total <= v.reported {
+		return 0
+	}
+	added := total - v.reported
+	v.reported = total
+	v.seenAt.Store(new(time.Now()))
+	v.runs = slices.DeleteFunc(v.runs, func(r unusedRun) bool { return r.Lo > v.lastRow })
+	return added
+}
+
+// checkRuns returns the number of positions in long runs whose rows were removed, and the
+// runs for which no such evidence has turned up.
+func (v *vanished) checkRuns(c *progress.Cursor, last int64, now progress.Activity) (removed int64, unexplained []progress.Range) {
+	if now.Deleted < v.baseline.Deleted { // the statistics were reset
+		v.baseline.Deleted = 0
+	}
+	var pending []unusedRun
+	for _, run := range v.runs {
+		switch {
+		case now.Storage != v.baseline.Storage || now.Deleted-v.baseline.Deleted >= run.Len()/2:
+			removed += run.Len()
+		case time.Since(run.closedAt) > statisticsDelay:
+			unexplained = append(unexplained, run.Range)
+		default:
+			pending = append(pending, run)
+		}
+	}
+	v.runs = pending
+	if len(pending) == 0 && c.Settled() >= v.promoteAt {
+		v.baseline, v.candidate, v.promoteAt = v.candidate, now, last
+	}
+	return removed, unexplained
+}
+
+func (s *Source) reportVanished(o *outbox, last int64, now progress.Activity) {
+	tail := o.vanished.checkTail(&o.read, last, now)
+	removed, unexplained := o.vanished.checkRuns(&o.read, last, now)
+	if tail+removed > 0 {
+		s.report.Vanished(o.String(), tail+removed)
+	}
+	for _, run := range unexplained {
+		o.sampledLog.Info().Int64("from", run.Lo).Int64("to", run.Hi).
+			Msg("a long run of positions has no rows, as after a large rollback or after the sequence was raised")
+	}
+}

@@ -1,0 +1,92 @@
+package polling_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+// executeAndFlush runs statements in a session of their own, whose end publishes its statistics.
+func executeAndFlush(t *testing.T, db *pgtest.DB, sql string) {
+	t.Helper()
+	conn := db.Connect(t)
+	execute(t, conn, sql)
+	if err := conn.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (e *events) wantVanished(t *testing.T, want int64) {
+	t.Helper()
+	for got := int64(0); got != want; {
+		select {
+		case n := <-e.vanished:
+			got += n
+		case <-time.After(patience):
+			t.Fatalf("%d vanished events were reported, want %d", got, want)
+		}
+	}
+}
+
+func TestUnhealthyWhileEventsVanish(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	report := newEvents()
+	r := run(t, config(t, db.DSN, "a"), report, newCollector())
+	executeAndFlush(t, db, insertSQL("", 5)+`DELETE FROM outbox`)
+	report.wantVanished(t, 5)
+	if r.source.Unhealthy() == nil {
+		t.Error("healthy although every event vanishes")
+	}
+	write(t, db.Connect(t), "kept")
+	rows(r).want(t, "kept")
+	if err := r.source.Unhealthy(); err != nil {
+		t.Errorf("still unhealthy: %v", err)
+	}
+}
+
+func TestRemovedBacklogIsReported(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]string{
+		"delete":   `DELETE FROM outbox`,
+		"truncate": `TRUNCATE outbox`,
+		"detach":   `ALTER TABLE outbox DETACH PARTITION part_a`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := pgtest.NewDB(t)
+			db.Exec(t, `CREATE TABLE outbox (id text, position bigserial) PARTITION BY RANGE (id);
+				CREATE TABLE part_a PARTITION OF outbox FOR VALUES FROM ('a') TO ('b'); CREATE TABLE part_rest PARTITION OF outbox DEFAULT`)
+			setup := standard("public.outbox")
+			setup.Partitioned = true
+			setUp(t, db, setup)
+			relayOldRows(t, db).end(t, true)
+			executeAndFlush(t, db, insertSQL("a", 500)+remove)
+			write(t, db.Connect(t), "next")
+			report := newEvents()
+			run(t, config(t, db.DSN, "a"), report, newCollector())
+			report.wantVanished(t, 500)
+		})
+	}
+}
+
+func TestUnusedPositionsRaiseNoAlarm(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	report, cfg := newEvents(), config(t, db.DSN, "a")
+	cfg.Recheck = 100 * time.Millisecond
+	r := run(t, cfg, report, newCollector())
+	for _, sql := range []string{
+		`SELECT setval('outbox_position_seq', 32)`, // as after a crash
+		`SELECT setval('outbox_position_seq', 1000000)`,
+		`BEGIN;` + insertSQL("", 500) + `ROLLBACK`,
+	} {
+		executeAndFlush(t, db, sql)
+		await(t, db, `SELECT gap_lo = '{}' AND done = (SELECT last_value FROM outbox_position_seq) FROM outbox_relay`)
+	}
+	awaitRenewals(t, db, 2)
+	if err := r.source.Unhealthy(); err != nil || len(report.vanished) > 0 {
+		t.Errorf("%d reports of vanished events; health: %v", len(report.vanished), err)
+	}
+}

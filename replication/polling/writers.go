@@ -1,0 +1,97 @@
+package polling
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// writer is an open transaction that may hold positions. nextval locks the sequence, and an
+// INSERT locks the table, until the transaction's rows are visible. Transactions that have
+// done neither delay nothing.
+type writer struct {
+	// ids are its virtual id and its transaction ids. A prepared transaction gets another
+	// virtual id when the server restarts.
+	ids      []string
+	prepared bool
+}
+
+// An INSERT into a partition locks only that partition. A transaction loses its virtual id at
+// the moment its rows become visible. A prepared one does not, so the snapshot decides.
+const writersSQL = `SELECT virtualtransaction || array_agg(transactionid::text) FILTER (WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock'),
+		bool_and(pid IS NULL)
+	FROM pg_catalog.pg_locks GROUP BY virtualtransaction
+	HAVING bool_or(locktype = 'relation' AND granted
+			AND mode IN ('RowExclusiveLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())
+			AND relation IN (SELECT unnest($1::oid[])
+				UNION SELECT relid FROM unnest($1::oid[]) root, pg_partition_tree(root)
+				UNION SELECT seqrelid FROM pg_catalog.pg_depend JOIN pg_catalog.pg_sequence ON seqrelid = objid
+					WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = ANY ($1::oid[])))
+		AND bool_or(pid IS NOT NULL
+			OR transactionid = ANY (ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid))
+			OR age(transactionid) <= age(pg_snapshot_xmax(pg_current_snapshot())::xid)) IS NOT false`
+
+func listWriters(ctx context.Context, conn *pgx.Conn, tables []uint32) (all []writer, err error) {
+	ctx, cancel := asking(ctx)
+	defer cancel()
+	var w writer
+	err = replication.EachRow(ctx, conn, []any{&w.ids, &w.prepared}, func() error {
+		all = append(all, w)
+		w.ids = nil
+		return nil
+	}, writersSQL, tables)
+	if err != nil {
+		return nil, fmt.Errorf("list the transactions that write to the outbox: %w", err)
+	}
+	return all, nil
+}
+
+// writerIndex finds the writers of one list in a later list.
+type writerIndex map[string]int
+
+func indexWriters(all []writer) writerIndex {
+	index := make(writerIndex)
+	for i, w := range all {
+		for _, id := range w.ids {
+			index[id] = i
+		}
+	}
+	return index
+}
+
+func (x writerIndex) find(w writer) (i int, found bool) {
+	for _, id := range w.ids {
+		if i, found = x[id]; found {
+			break
+		}
+	}
+	return i, found
+}
+
+// writerWait waits for the writers that were open at its first check.
+type writerWait struct {
+	started bool
+	left    []writer
+}
+
+// ended reports whether all of them have ended.
+func (w *writerWait) ended(ctx context.Context, conn *pgx.Conn, tables []uint32) (bool, error) {
+	now, err := listWriters(ctx, conn, tables)
+	if err != nil {
+		return false, err
+	}
+	if w.started {
+		before := indexWriters(w.left)
+		now = slices.DeleteFunc(now, func(open writer) bool {
+			_, found := before.find(open)
+			return !found
+		})
+	}
+	w.started, w.left = true, now
+	return len(now) == 0, nil
+}
