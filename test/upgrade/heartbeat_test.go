@@ -1,10 +1,14 @@
 package upgrade_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"regexp"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
@@ -52,6 +56,19 @@ func TestOnlyTheLeaderSendsHeartbeats(t *testing.T) {
 			awaitResponse(t, standby, "/metrics", `(?s)heartbeat_action_failures_total\S* 0.*heartbeats_total\S* 0`)
 			d.stop(t, standby, leader)
 		})
+	}
+}
+
+func TestAvroHeartbeatsRegisterTheirSchema(t *testing.T) {
+	t.Parallel()
+	d, registry := newDeployment(t), srfake.New()
+	t.Cleanup(registry.Close)
+	d.relay(t, current(t), heartbeatArgs("-heartbeat.action.query=", "-value.converter=avro", "-value.converter.schema.registry.url", registry.URL())...)
+	record := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(2), heartbeatTopic)[1]
+	registered, found := registry.GetSchema(heartbeatTopic+"-value", 1)
+	want := binary.AppendVarint(binary.BigEndian.AppendUint32([]byte{0}, uint32(registered.ID)), record.Timestamp.UnixMilli())
+	if !found || !bytes.Equal(record.Value, want) {
+		t.Errorf("value = %x, want %x; schema registered: %t", record.Value, want, found)
 	}
 }
 

@@ -171,6 +171,21 @@ func TestFirstShardCreatesAllSlotsButNeverRecreatesOne(t *testing.T) {
 	}
 }
 
+// The first relay died after creating its own slot. The next one to start belongs to another shard.
+func TestInterruptedFirstStartOfShardsIsCompleted(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.followAdvice(t, exitConfiguration, "disabled", shardArgs(0, 3, "-publication.autocreate.mode=disabled")...)
+	for index := range 3 {
+		d.Exec(t, fmt.Sprintf(`COMMENT ON PUBLICATION outbox_relay_%d_of_3 IS 'outbox-relay: no slot yet'`, index))
+	}
+	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot+"_0_of_3")
+	d.stop(t, d.relay(t, current(t), shardArgs(2, 3)...).Streaming(t))
+	d.writeEvents(t)
+	d.startShards(t, current(t), 3)
+	d.requireDeliveredOnce(t)
+}
+
 func TestShardFiltersOfAllKeyTypesSurviveUpgrade(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
