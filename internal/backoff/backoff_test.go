@@ -12,8 +12,8 @@ import (
 
 func TestDelayDoublesUpToMax(t *testing.T) {
 	policy := backoff.Policy{Initial: time.Second, Max: 5 * time.Second}
-	for attempt, seconds := range map[int]time.Duration{0: 1, 1: 1, 2: 2, 3: 4, 4: 5, 64: 5, math.MaxInt: 5} {
-		if got, want := policy.Delay(attempt), seconds*time.Second; got != want {
+	for attempt, seconds := range map[int]int{0: 1, 1: 1, 2: 2, 3: 4, 4: 5, 64: 5, math.MaxInt: 5} {
+		if got, want := policy.Delay(attempt), time.Duration(seconds)*time.Second; got != want {
 			t.Errorf("Delay(%d) = %v, want %v", attempt, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func TestReadiness(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	ago := func(seconds int) time.Time { return now.Add(-time.Duration(seconds) * time.Second) }
 	stall := func(s *Status) { s.Unacked, s.Kafka.LastAck = Unacked{Events: 7, Oldest: ago(9)}, ago(9) }
 	tests := []struct {
 		name   string

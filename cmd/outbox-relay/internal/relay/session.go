@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
@@ -97,18 +98,18 @@ func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort c
 // run reads on this goroutine and produces on another. A failure of either ends both.
 func (s *session) run(ctx, stop context.Context) error {
 	defer s.source.Close()
-	produced := make(chan error, 1)
-	go func() { produced <- s.produce(ctx) }()
+	var producer errgroup.Group
+	producer.Go(func() error { return s.produce(ctx) })
 
 	err := s.read(ctx, stop)
 	s.abort(err)
 	if errors.Is(err, errProducerFailed) {
-		err = producerError(s.origin, <-produced)
+		err = producerError(s.origin, producer.Wait())
 		s.salvage(ctx, false)
 		return err
 	}
 	s.source.Close() // a server that is shutting down must not wait for the brokers' last responses
-	<-produced
+	producer.Wait()  //nolint:errcheck // the reader ended first, so its error is the cause
 	return err
 }
 
