@@ -40,7 +40,8 @@ type Registry struct {
 
 	mu       sync.Mutex
 	known    map[question]*answer
-	failing  int // questions that have failed and are asked again
+	failing  int              // questions that have failed and are asked again
+	pending  []*pendingLookup // oldest first
 	status   Status
 	logLimit loglimit.Limiter
 }
@@ -112,7 +113,7 @@ func (r *Registry) sides() (out []*side) {
 func (r *Registry) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.status
+	return r.statusWithPending()
 }
 
 // find returns what is known about a schema under a topic. The lock is held.
@@ -142,6 +143,7 @@ func (r *Registry) resolve(ctx context.Context, s *side, a *answer, of *schema.R
 		r.settle(a, func() {})
 		return
 	}
+	defer r.trackLookup(s)()
 	failed := false
 	defer func() { r.recovered(failed, ctx.Err() == nil) }()
 	r.mu.Lock()

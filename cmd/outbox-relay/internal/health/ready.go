@@ -93,7 +93,7 @@ func (s *Status) sendProblem() string {
 
 // RegistryDown reports that events are waiting for the schema registry.
 func (s *Status) RegistryDown() bool {
-	return s.Registry != nil && s.age(s.Registry.Failing) > retryGrace
+	return s.Registry != nil && !s.Registry.Failing.IsZero() && max(s.age(s.Registry.Failing), s.stalledFor()) > retryGrace
 }
 
 // stalledFor returns how long events have waited without any acknowledgement. While a
