@@ -46,8 +46,8 @@ func (a *ages) sample(highest int64, acked *progress.Cursor, now time.Time) {
 	}
 }
 
-// drained records that every visible row has been read.
-func (a *ages) drained(now time.Time) { a.drainedAt = now.UnixMilli() }
+// drained records that every row that was visible at a given time has been read.
+func (a *ages) drained(at time.Time) { a.drainedAt = at.UnixMilli() }
 
 // firstSeen returns when the row at position was first known to exist.
 func (a *ages) firstSeen(position int64, now time.Time) time.Time {

@@ -45,7 +45,7 @@ func (s *Source) poll(ctx context.Context, h replication.Handler) (all outcome, 
 
 // pollTable sends the next rows from the gaps and above them, and closes the gaps that it proves empty.
 func (s *Source) pollTable(ctx context.Context, o *outbox, h replication.Handler) (_ outcome, err error) {
-	plan := o.tracker.plan(o.read.Gaps)
+	started, plan := time.Now(), o.tracker.plan(o.read.Gaps)
 	in := scope{plan.gaps, o.read.Done}
 	if plan.partial {
 		in.after = noNewRows
@@ -89,7 +89,7 @@ func (s *Source) pollTable(ctx context.Context, o *outbox, h replication.Handler
 	if o.backlog || plan.partial {
 		result = moreRows
 	} else {
-		o.ages.drained(time.Now())
+		o.ages.drained(started)
 	}
 	return result, s.closeGaps(o, h)
 }
