@@ -64,7 +64,8 @@ func follow(t *testing.T, path, topic string, there ...string) *guide {
 	programs := filepath.Dir(proctest.Build(t, procs.RelayPackage))
 	g.env = []string{
 		"PATH=" + strings.Join([]string{programs, g.db.Server.Binaries().Dir, os.Getenv("PATH")}, ":"), "ADMIN_URL=" + g.db.DSN,
-		"DATABASE_URL=" + at.String(), "BROKERS=" + g.brokers, "OUTBOX_RELAY_WEB_LISTEN_ADDRESS=" + g.listen,
+		"DATABASE_URL=" + at.String(), "DIRECT_URL=" + at.String(),
+		"BROKERS=" + g.brokers, "OUTBOX_RELAY_WEB_LISTEN_ADDRESS=" + g.listen,
 	}
 	t.Cleanup(func() { g.forget(t) })
 	return g
