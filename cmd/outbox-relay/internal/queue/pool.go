@@ -4,7 +4,7 @@ import "math/bits"
 
 const (
 	minBufferBytes = 64
-	// classBits gives eight size classes per power of two, so a buffer is at most an
+	// classBits gives eight size classes per power of two, so a new buffer is at most an
 	// eighth larger than its record.
 	classBits = 3
 )
@@ -21,7 +21,6 @@ func sizeClass(size int) (class, capacity int) {
 type pool struct {
 	classes [][]*entry
 	bytes   int // total cost of the entries
-	victim  int // class that was evicted from last
 }
 
 func (p *pool) put(e *entry) {
@@ -32,11 +31,8 @@ func (p *pool) put(e *entry) {
 	p.bytes += e.cost
 }
 
-// get returns the most recently used entry of a class, or nil.
-func (p *pool) get(class int) *entry {
-	if class >= len(p.classes) || len(p.classes[class]) == 0 {
-		return nil
-	}
+// pop removes the most recently used entry of a class that is not empty.
+func (p *pool) pop(class int) *entry {
 	free := p.classes[class]
 	last := len(free) - 1
 	e := free[last]
@@ -46,12 +42,24 @@ func (p *pool) get(class int) *entry {
 	return e
 }
 
-// evict removes an entry, taking the classes in turn. The pool must not be empty.
-func (p *pool) evict() *entry {
-	for {
-		p.victim = (p.victim + 1) % len(p.classes)
-		if e := p.get(p.victim); e != nil {
-			return e
+// getAtLeast returns an entry of the class or, to save an allocation, one that is less
+// than twice as large and has at most maxCapacity. It returns nil if there is none.
+func (p *pool) getAtLeast(class, maxCapacity int) *entry {
+	for c := class; c < min(class+1<<classBits, len(p.classes)); c++ {
+		if free := p.classes[c]; len(free) > 0 && cap(free[len(free)-1].buffer) <= maxCapacity {
+			return p.pop(c)
 		}
 	}
+	return nil
+}
+
+// evict removes an entry of the class that holds the most memory. The pool must not be empty.
+func (p *pool) evict() *entry {
+	victim, most := 0, 0
+	for class, free := range p.classes {
+		if len(free) > 0 && len(free)*free[0].cost > most {
+			victim, most = class, len(free)*free[0].cost
+		}
+	}
+	return p.pop(victim)
 }

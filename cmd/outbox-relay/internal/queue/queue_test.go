@@ -2,6 +2,7 @@ package queue
 
 import (
 	"maps"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"strconv"
@@ -207,5 +208,24 @@ func TestRandomTrafficKeepsOrderMemoryAndPosition(t *testing.T) {
 		if taken != added || q.Confirmed() != 100 || !q.Closed() {
 			t.Errorf("seed %d: %d of %d records arrived; confirmed %d, want 100", seed, taken, added, q.Confirmed())
 		}
+	}
+}
+
+func TestFullQueueOfMixedSizesRarelyAllocates(t *testing.T) {
+	const records = 10_000
+	q, w := begun(defaultLimits)
+	rng := rand.New(rand.NewPCG(1, 0))
+	payload, batch := make([]byte, 100_000), make([]*kafka.Message, 0, 20)
+	var record router.Record
+	allocations := testing.AllocsPerRun(1, func() {
+		for range records {
+			record.Value = payload[:int(100*math.Pow(1000, rng.Float64()))]
+			for !w.TryAdd(Event{Record: &record}) {
+				q.Acked(q.Take(batch))
+			}
+		}
+	})
+	if allocations > records/20 {
+		t.Errorf("%v allocations for %d records of 100 bytes to 100 kB", allocations, records)
 	}
 }

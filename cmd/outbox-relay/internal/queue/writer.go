@@ -103,13 +103,14 @@ func (w *Writer) acquire(size, headers int) *entry {
 	if !w.fits(cost) && !w.reclaim(cost) {
 		return nil
 	}
-	w.used.records++
-	w.used.bytes += cost
-	e := w.pool.get(class)
+	overhead := cost - capacity
+	e := w.pool.getAtLeast(class, w.queue.cfg.Limits.Bytes-w.used.bytes-overhead)
 	if e == nil {
-		e = w.allocate(class, capacity)
+		e = w.allocate(class, capacity, cost)
 	}
-	e.cost = cost
+	e.cost = overhead + cap(e.buffer)
+	w.used.records++
+	w.used.bytes += e.cost
 	return e
 }
 
@@ -135,13 +136,13 @@ func (w *Writer) reclaim(cost int) bool {
 }
 
 // allocate creates an entry, and evicts unused ones of other sizes in exchange.
-func (w *Writer) allocate(class, capacity int) *entry {
+func (w *Writer) allocate(class, capacity, cost int) *entry {
 	e := &entry{class: class, buffer: make([]byte, 0, capacity)}
 	e.message.Owner = e
 	q := w.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for w.pool.bytes > 0 && w.pool.bytes+w.used.bytes > q.cfg.Limits.MaxMemory() {
+	for w.pool.bytes > 0 && w.pool.bytes+w.used.bytes+cost > q.cfg.Limits.MaxMemory() {
 		q.discard(w.pool.evict())
 	}
 	e.index = len(q.entries)
