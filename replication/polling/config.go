@@ -3,19 +3,19 @@
 // draws from a sequence, which is the order per key if the writers of a key wait for
 // each other before they insert.
 //
-// One row of a table keeps how far the relay is, the numbers below that may still
-// come, and the lease of the one relay that leads. One statement marks, renews the
-// lease and reads, so that a row is sent only after the commit of a transaction that
-// saw it is on disk. Nothing else is stored, and the outbox is only read.
+// One row of the progress table stores the acknowledged position, the gaps below it and
+// the leader's lease. The outbox itself is only read. The same row serves as the checkpoint
+// from which a relay that streams the WAL recovers a lost slot.
 //
-// The invariants, each of which loses or inverts events if it is broken:
+// Breaking any of these invariants loses or reorders events:
 //
-//  1. All up to the row's done that lies in no gap is acknowledged.
-//  2. Late and new rows come from one snapshot, in the order of their positions.
-//  3. A row is handed on only after the synchronous commit of the transaction that read it.
-//  4. What this process remembers counts only while owner and version are as it left them.
-//  5. A gap goes only when everybody who held the table's lock after it was seen is
-//     gone, and a later read did not show its rows.
+//  1. Every row that the stored cursor covers is acknowledged.
+//  2. Rows from gaps and new rows come from one snapshot, in the order of their positions.
+//  3. A row is sent only after the synchronous commit of the transaction that read it.
+//  4. In-memory state counts only while the row's owner and version are unchanged.
+//  5. A gap closes only after every transaction that could hold its positions has ended, and
+//     a later read found it empty. Even then, it is watched for late rows.
+//  6. A batch is sent only if its transaction found the table's definition and numbering unchanged.
 package polling
 
 import (
@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -45,6 +46,14 @@ type Config struct {
 
 	Lease time.Duration // lease.duration: how long the others wait for a relay that is gone
 	Pause time.Duration // poll.interval.ms: longest time between two looks at an idle table
+
+	// Recover is slot.recover: the progress row is kept usable as a checkpoint.
+	Recover bool
+	// EventColumns are the id, key and payload columns. They identify a row whose primary key is
+	// numbered by a sequence. If empty, all columns do.
+	EventColumns []string
+	// Log receives what Reporter has no method for. The zero value discards it.
+	Log zerolog.Logger
 
 	// Zero, but in tests, for what is good for everybody.
 	Batch     int           // rows of one SELECT; 1000
@@ -78,12 +87,9 @@ type Reporter interface {
 	WaitingForLease(owner string, left time.Duration)
 	// TookOver: the lease of a relay that did not give it back has ended.
 	TookOver(owner string)
-	// Vanished: numbers were drawn by transactions that have left no row, and no row at
-	// all has come meanwhile. They were rolled back, or the application deletes its
-	// events in the transaction that writes them, so that nobody can ever read them.
+	// Vanished: this many events were probably deleted before they could be read.
 	Vanished(table string, numbers int64)
-	// NumberedAnew: the table was emptied and its sequence set back from a number, so that all of its
-	// rows count as new.
+	// NumberedAnew: positions up to from were reused, and the rows that now have them are sent.
 	NumberedAnew(table string, from int64)
 	// SnapshotBegins: the rows that the table held when it was set up are relayed first.
 	SnapshotBegins(table string)

@@ -23,6 +23,7 @@ type Crossing struct {
 	cfg    Config
 	conn   *pgx.Conn
 	tables map[uint32]*crossed
+	sender int32 // pid of the stream's walsender; set only with Config.Recover
 }
 
 // crossed is the state of one streamed table.
@@ -96,7 +97,13 @@ func (c *Crossing) begin(ctx context.Context) error {
 	for oid, row := range rows {
 		c.tables[oid].polled, c.tables[oid].stored = row, newStoredRow(row)
 	}
-	return nil
+	if !c.cfg.Recover {
+		return nil
+	}
+	if err := c.checkSlot(ctx); err != nil {
+		return err
+	}
+	return c.eachTable(ctx, c.track)
 }
 
 func (c *Crossing) oids() []uint32 { return slices.Sorted(maps.Keys(c.tables)) }

@@ -61,6 +61,9 @@ func (c *Crossing) observe(ctx context.Context, t *crossed) (err error) {
 		return err
 	}
 	t.state.Origin = t.numbered.Origin
+	if t.state.Publications, err = publications(ctx, c.conn, t.oid); err != nil {
+		return err
+	}
 	if t.state.Activity, err = t.numbered.Activity(ctx, c.conn); err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (c *Crossing) advance(ctx context.Context, t *crossed) (err error) {
 	t.cursor.Skipped.Add(t.unused...)
 	t.cursor.CloseGaps(last, t.numbered.SkippedLimit())
 
-	anchor, err := t.numbered.FindAnchor(ctx, c.conn, progress.Range{Lo: previous + 1, Hi: last}, nil)
+	anchor, err := t.numbered.FindAnchor(ctx, c.conn, progress.Range{Lo: previous + 1, Hi: last}, c.cfg.EventColumns)
 	if err != nil {
 		return err
 	}

@@ -114,6 +114,8 @@ func TestMaintenanceResendsNothing(t *testing.T) {
 				fmt.Sprintf(`ALTER TABLE outbox ALTER position TYPE %[1]s; ALTER SEQUENCE outbox_position_seq AS %[1]s`, integer),
 				`UPDATE outbox SET sent_at = now()`,
 				`VACUUM FULL outbox`,
+				`SELECT setval('outbox_position_seq', max(position) + 1, false) FROM outbox`,
+				fmt.Sprintf(`ALTER SEQUENCE outbox_position_seq RESTART WITH %d`, 1000*(round+1)),
 				`DELETE FROM outbox WHERE position = (SELECT max(position) FROM outbox)`,
 			} {
 				if round == 1 {

@@ -117,7 +117,7 @@ func (s *Source) send(o *outbox, h replication.Handler) error {
 			e.kind = noChange
 		case last && (o.read.Anchor == nil || e.at > o.read.Anchor.Position):
 			sharing := len(positions) - slices.Index(positions, e.at)
-			e.anchor = o.numbered.NewAnchor(e.at, sharing, values, nil)
+			e.anchor = o.numbered.NewAnchor(e.at, sharing, values, s.cfg.EventColumns)
 		}
 		if e.at <= o.read.Done && o.read.Skipped.Contains(e.at) {
 			o.warnLate(e.at)

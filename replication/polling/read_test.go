@@ -1,12 +1,17 @@
 package polling_test
 
 import (
+	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // lastColumn collects the name, type and value of each row's last column.
@@ -88,4 +93,23 @@ func TestSnapshotEndIsRecordedWithFirstProgress(t *testing.T) {
 	r := run(t, cfg, newEvents(), newCollector())
 	rows(r).want(t, numbered("", 5)...)
 	r.end(t, true)
+}
+
+func TestUnsentOlderRowsAreCounted(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	db.Exec(t, `CREATE TABLE outbox (id text, position bigserial PRIMARY KEY);`+insertSQL("", 5))
+	setUp(t, db, standard("public.outbox"))
+	for _, snapshot := range []bool{false, true} { // the snapshot is requested too late
+		var log bytes.Buffer
+		cfg := config(t, db.DSN, "a")
+		cfg.Before, cfg.Log = snapshot, zerolog.New(&log)
+		r := run(t, cfg, newEvents(), newCollector())
+		write(t, db.Connect(t), "new")
+		rows(r).want(t, "new")
+		r.end(t, true)
+		if !strings.Contains(log.String(), `"rows_before":5`) || !strings.Contains(log.String(), `-resend '\"position\" <= 5'`) {
+			t.Errorf("snapshot=%t: log: %s", snapshot, &log)
+		}
+	}
 }

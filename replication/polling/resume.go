@@ -58,7 +58,7 @@ func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.S
 	}
 	o.vanished.start(&o.acked, seen.Last, baseline, activity)
 	if o.acked.Anchor == nil {
-		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, progress.Range{Lo: 1, Hi: o.acked.Settled()}, nil)
+		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, progress.Range{Lo: 1, Hi: o.acked.Settled()}, s.cfg.EventColumns)
 	}
 	return err
 }

@@ -37,6 +37,8 @@ FROM free WHERE r.name = $1 AND r.outbox = free.outbox AND (SELECT count(*) FROM
 // will be kept current.
 func (c *Config) checkpointSQL(mode Mode) string {
 	switch {
+	case c.Recover:
+		return `, checkpoint_at = CASE WHEN mode = 'polling' OR start_position IS NOT NULL AND NOT fresh THEN coalesce(checkpoint_at, now()) END`
 	case mode == Streams:
 		return `, checkpoint_at = NULL, slot_seen = NULL, doubt = NULL, start_position = NULL`
 	}

@@ -71,7 +71,7 @@ func (s *Source) open(ctx context.Context) (err error) {
 		return err
 	}
 	for _, t := range tables {
-		log := zerolog.Ctx(ctx).With().Stringer("table", t).Logger()
+		log := s.cfg.Log.With().Stringer("table", t).Logger()
 		sampled := log.Sample(&zerolog.BurstSampler{Burst: 3, Period: time.Minute})
 		s.outboxes = append(s.outboxes, &outbox{table: *t, log: log, sampledLog: sampled})
 	}
