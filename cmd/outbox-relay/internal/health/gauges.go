@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -88,6 +89,18 @@ var gauges = []gauge{
 		func(s *Status) float64 { return timestamp(s.Catalog.SampledAt) },
 	},
 	{
+		describe("checkpoint_age_seconds", "Time since the recovery checkpoint covered every committed event; a recovery duplicates about that much (slot.recover)."),
+		checkpointAge,
+	},
+	{
+		describe("slot_recoverable", "1 if the loss of the slot could be recovered now (slot.recover)."),
+		recoverable,
+	},
+	{
+		describe("last_recovery_timestamp_seconds", "Time at which this process last started a slot recovery."),
+		func(s *Status) float64 { return timestamp(recovery(s).LastStarted) },
+	},
+	{
 		describe("polling_ready_events", "Approximate backlog in the outbox tables (polling mode)."),
 		fromPolling(func(p *source.Polling) int64 { return p.Ready }),
 	},
@@ -139,6 +152,23 @@ func fromPolling(field func(*source.Polling) int64) func(*Status) float64 {
 		}
 		return float64(field(s.Polling))
 	}
+}
+
+func recovery(s *Status) *source.Recovery { return cmp.Or(s.Recovery, &source.Recovery{}) }
+
+func checkpointAge(s *Status) float64 {
+	if at := recovery(s).CheckpointAt; !at.IsZero() {
+		return s.age(at).Seconds()
+	}
+	return unknown
+}
+
+func recoverable(s *Status) float64 {
+	r := recovery(s)
+	if r.Problem == "" && r.CheckpointAt.IsZero() {
+		return unknown
+	}
+	return boolValue(r.Problem == "")
 }
 
 func safeWALBytes(s *Status) float64 {

@@ -6,6 +6,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -29,6 +30,7 @@ type Metrics struct {
 	failures     *prometheus.CounterVec
 	rebuilds     *prometheus.CounterVec
 	reconnects   *prometheus.CounterVec
+	recoveries   *prometheus.CounterVec
 	Schemas      *prometheus.CounterVec
 
 	latency prometheus.Histogram
@@ -66,7 +68,7 @@ func NewMetrics(reg prometheus.Registerer, slot string, maxTopics int) *Metrics 
 		snapshotRows: counter("snapshot_rows_total", "Rows read by snapshots in replication mode."),
 		backpressure: counter("backpressure_total", "Times that reading paused because the queue was full."),
 		attempts:     counter("publish_attempts_total", "Batches sent, including retries."),
-		slotsCreated: counter("slot_created_total", "Replication slots created by this process, except for lossless mode switches and recoveries."),
+		slotsCreated: counter("slot_created_total", "Replication slots created by this process."),
 		takeovers:    counter("lease_takeovers_total", "Expired leases acquired from another relay (polling mode)."),
 		vanished:     counter("vanished_positions_total", "Rows that were deleted before they were read (polling mode)."),
 		deadLetters:  vector("dead_letters_total", "reason", "Events written to the dead-letter topic."),
@@ -75,6 +77,7 @@ func NewMetrics(reg prometheus.Registerer, slot string, maxTopics int) *Metrics 
 		failures:     vector("publish_failures_total", "reason", "Batches and requests that failed."),
 		rebuilds:     vector("producer_rebuilds_total", "reason", "Times that a partition needed a new producer epoch."),
 		reconnects:   vector("reconnects_total", "reason", "Sessions that failed and were retried."),
+		recoveries:   vector("slot_recoveries_total", "cause", "Slot recoveries started by this process (slot.recover)."),
 		Schemas:      vector("schema_registry_requests_total", "result", "Schema registry lookups by result: registered, refused or failed."),
 		latency: factory.NewHistogram(prometheus.HistogramOpts{
 			Name:    metricPrefix + "event_delay_seconds",
@@ -161,6 +164,11 @@ func (m *Metrics) LeaseTakenOver() { m.takeovers.Inc() }
 
 // PositionsVanished implements source.Observer.
 func (m *Metrics) PositionsVanished(count int64) { m.vanished.Add(float64(count)) }
+
+// RecoveryStarted implements source.Observer.
+func (m *Metrics) RecoveryStarted(cause polling.RecoveryCause) {
+	m.recoveries.WithLabelValues(string(cause)).Inc()
+}
 
 // SnapshotRowRead implements source.Observer.
 func (m *Metrics) SnapshotRowRead() { m.snapshotRows.Inc() }

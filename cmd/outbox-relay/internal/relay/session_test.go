@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // expiredLease is a source whose relay was frozen beyond its lease.
@@ -15,7 +16,8 @@ func (expiredLease) MaySend() bool { return false }
 
 func TestNothingIsSentWithoutTheLease(t *testing.T) {
 	t.Parallel()
-	if s := New(Config{}).newSession(t.Context(), t.Context(), expiredLease{}, nil); s.queue.MaySend() {
+	config := Config{Settings: source.Settings{Polling: new(polling.Config)}}
+	if s := New(config).newSession(t.Context(), t.Context(), expiredLease{}, nil); s.queue.MaySend() {
 		t.Error("the producer may send")
 	}
 }

@@ -25,6 +25,7 @@ type view struct {
 	unusedSlot  *SlotUsage
 	progress    *Progress
 
+	recovery      Recovery
 	switchBlocked error
 	heldBack      string // the server's message about a lagging standby
 	heldBackAt    time.Time
@@ -53,7 +54,10 @@ func (b *board) attach(reader describer, c Consumer) {
 }
 
 func (b *board) detach() {
-	b.update(func(v *view) { v.reader, v.switchBlocked = nil, nil })
+	b.update(func(v *view) {
+		v.reader, v.switchBlocked = nil, nil
+		v.recovery.CheckpointAt, v.recovery.Problem = time.Time{}, ""
+	})
 }
 
 // heldBackExpiry is how long a report of a lagging standby stays valid. The server

@@ -18,6 +18,7 @@ type Observer interface {
 	LeaseTakenOver()
 	PositionsVanished(count int64)
 	SnapshotRowRead()
+	RecoveryStarted(cause polling.RecoveryCause)
 }
 
 // Config configures a Manager.
@@ -44,6 +45,8 @@ type Manager struct {
 
 // NewManager returns a Manager. It does not connect.
 func NewManager(cfg Config) *Manager {
+	cfg.Polling = new(*cfg.Polling)
+	cfg.Polling.Log, cfg.Polling.Recover = cfg.Log, cfg.Recover
 	board := &board{view: view{mode: cfg.Mode}}
 	return &Manager{cfg: cfg, board: board, report: newReporter(cfg, board)}
 }
@@ -55,9 +58,6 @@ func (m *Manager) Close() {
 	}
 }
 
-// errStateChanged makes Open decide again.
-var errStateChanged = replication.Transient.Problem("lease_lost", "the mode in the progress table has changed")
-
 // standbyDelay lets the relay that completed a mode switch open the new source first.
 // During a rolling restart, the standby may still request the old mode.
 const standbyDelay = 500 * time.Millisecond
@@ -68,27 +68,36 @@ func (m *Manager) Open(ctx context.Context) (Source, error) {
 	if err != nil && m.cfg.Mode != polling.Polls && m.stopWatching == nil {
 		m.watch(ctx, m.cfg.Mode) // the slot retains WAL even if the progress table is unreadable
 	}
-	for err == nil {
+	for repeated := false; err == nil; {
 		m.watch(ctx, state.Current())
-		action := Decide(state)
-		src, openErr := m.perform(ctx, action)
+		src, openErr := m.perform(ctx, state)
 		if openErr == nil {
 			return src, nil
 		}
-		// Another relay may have changed the state meanwhile. The error counts only if the
-		// same action is still due.
-		if state, err = m.cfg.Inspect(ctx); err != nil || Decide(state) == action {
-			return nil, openErr
-		}
-		if m.report.isStandby() {
+		// This step or another relay may have changed the state. The error counts only if the
+		// same action is still due. Another relay can even complete a whole recovery unseen,
+		// so with slot.recover a lost slot must be reported twice.
+		failed := Decide(state)
+		state, err = m.cfg.Inspect(ctx)
+		if err != nil || Decide(state) == failed {
+			if repeated || !m.cfg.Recover || replication.ClassOf(openErr) != replication.Human {
+				return nil, openErr
+			}
+			repeated = true
+		} else if m.report.isStandby() {
 			err = backoff.Sleep(ctx, standbyDelay)
 		}
 	}
 	return nil, err
 }
 
-func (m *Manager) perform(ctx context.Context, action Action) (Source, error) {
-	switch action {
+func (m *Manager) perform(ctx context.Context, state State) (Source, error) {
+	if state.Current() == state.Requested {
+		m.report.recoveryEnded()
+	}
+	switch action := Decide(state); action {
+	case Recover:
+		return m.recoverSlot(ctx, state)
 	case Poll, SwitchToReplication:
 		return m.openPoller(ctx, action)
 	case CheckFirstStart:

@@ -61,6 +61,11 @@ var slotRetry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 5 * time.Se
 // switchToReplication creates the slot and requests the handover. Polling continues
 // for as long as that fails.
 func (p *poller) switchToReplication(ctx context.Context) {
+	select {
+	case <-p.CaughtUp(): // an earlier slot could be invalidated while Kafka is unavailable
+	case <-ctx.Done():
+		return
+	}
 	for attempt := 1; ; attempt++ {
 		err := p.createSlot(ctx)
 		if ctx.Err() != nil {
@@ -122,4 +127,6 @@ func (p *poller) Close() {
 	p.report.closed(p.Source.Close())
 }
 
-func (p *poller) describe(status *Status) { status.LastReceived = p.LastReceived() }
+func (p *poller) describe(status *Status) {
+	status.LastReceived, status.HeldBack = p.LastReceived(), errorText(p.Unhealthy())
+}

@@ -145,13 +145,12 @@ type switchReporter struct {
 	firstStart bool // polling does not cover the rows from before its setup
 }
 
-// SlotCreated counts only a slot that may skip events, because the count raises an alert.
 func (r switchReporter) SlotCreated(slot string, lsn pglogrepl.LSN, _ int64) {
+	r.observer.SlotCreated()
 	if !r.firstStart {
 		r.log.Info().Str("slot", slot).Stringer("lsn", lsn).Msg("replication slot created for the mode switch")
 		return
 	}
-	r.observer.SlotCreated()
 	r.log.Warn().Str("slot", slot).Stringer("lsn", lsn).
 		Msg("replication slot created; rows committed before the polling setup are relayed only by a snapshot")
 }

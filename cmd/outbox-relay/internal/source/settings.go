@@ -44,9 +44,13 @@ func (s *Settings) Inspect(ctx context.Context) (state State, err error) {
 	}
 	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		// One row with progress is enough: the others belong to tables that were added later.
-		query := `SELECT coalesce(bool_and(fresh), true) FROM ` + s.Polling.Progress.SQL() + ` WHERE name = $1`
-		if err := conn.QueryRow(ctx, query, s.Polling.Name).Scan(&state.Fresh); err != nil {
+		query := `SELECT coalesce(bool_and(fresh), true), pg_is_in_recovery() FROM ` + s.Polling.Progress.SQL() + ` WHERE name = $1`
+		var standby bool
+		if err := conn.QueryRow(ctx, query, s.Polling.Name).Scan(&state.Fresh, &standby); err != nil {
 			return fmt.Errorf("read progress table %s: %w", s.Polling.Progress, err)
+		}
+		if standby && s.Recover {
+			return replication.Configuration.Problem("standby", "slot.recover: cannot write a checkpoint on a standby server; connect to the primary, or remove the option")
 		}
 		slot, err := querySlot(ctx, conn, s.Replication.Slot)
 		state.Slot = slot.state

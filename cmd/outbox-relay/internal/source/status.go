@@ -37,11 +37,11 @@ type Switch struct {
 
 // Recovery is the state of slot.recover.
 type Recovery struct {
-	CheckpointAt time.Time `json:"checkpoint_at,omitzero"` // when it last covered every committed event
-	Problem      string    `json:"problem,omitempty"`      // why a lost slot could not be recovered
-	Active       bool      `json:"active"`
-	LastCause    string    `json:"last_cause,omitempty"`
-	LastStarted  time.Time `json:"last_started,omitzero"`
+	CheckpointAt time.Time             `json:"checkpoint_at,omitzero"` // when it last covered every committed event
+	Problem      string                `json:"problem,omitempty"`      // why a lost slot could not be recovered
+	Active       bool                  `json:"active"`
+	LastCause    polling.RecoveryCause `json:"last_cause,omitempty"`
+	LastStarted  time.Time             `json:"last_started,omitzero"`
 }
 
 // SlotLabel is the state of the slot in /status and in metrics.
@@ -82,6 +82,8 @@ type Polling struct {
 	Ready  int64  `json:"ready_events"` // positions that are allocated and not relayed
 	Gaps   int64  `json:"open_gaps"`    // of those, positions below a relayed event
 	Error  string `json:"error,omitempty"`
+
+	Positions map[string]int64 `json:"positions,omitempty"` // by table
 }
 
 // Status returns the current state without blocking.
@@ -90,6 +92,9 @@ func (m *Manager) Status() Status {
 	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress}
 	if v.mode != m.cfg.Mode {
 		s.Switch = &Switch{To: m.cfg.Mode, Blocked: errorText(v.switchBlocked)}
+	}
+	if m.cfg.Recover {
+		s.Recovery = &v.recovery
 	}
 	if v.mode == polling.Polls {
 		v.describeTables(&s)
@@ -109,7 +114,7 @@ func (v *view) describeTables(s *Status) {
 	if sample == nil {
 		return
 	}
-	s.Polling = &Polling{Leader: sample.Leader, Ready: sample.Waiting, Gaps: sample.Gaps, Error: errorText(sample.Err)}
+	s.Polling = &Polling{Leader: sample.Leader, Ready: sample.Waiting, Gaps: sample.Gaps, Error: errorText(sample.Err), Positions: sample.Positions()}
 	if sample.At.After(v.openedAt) {
 		s.Catalog.Tables = errorText(sample.Setup)
 	}

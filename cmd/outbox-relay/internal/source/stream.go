@@ -44,7 +44,7 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 			return nil, err
 		}
 		if Decide(state) != action {
-			return nil, errStateChanged
+			return nil, polling.ErrModeChanged
 		}
 	}
 	switch {
@@ -58,12 +58,12 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 		m.cfg.Log.Info().Msg("snapshot.mode when_needed takes no snapshot, because the slot is usable; to send existing rows, use -resend")
 	}
 	s := &stream{
-		Stream: session.Stream,
-		slot:   m.cfg.Replication.Config,
-		action: action,
-		walEnd: session.Facts.End,
-		memory: &m.memory,
-		report: m.report,
+		Stream:   session.Stream,
+		settings: m.cfg.Settings,
+		action:   action,
+		walEnd:   session.Facts.End,
+		memory:   &m.memory,
+		report:   m.report,
 	}
 	if action == Stream {
 		return s, nil
@@ -71,6 +71,7 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 	crossing, err := polling.Cross(ctx, *m.cfg.Polling)
 	switch {
 	case err != nil:
+		m.report.recoveryStarted(err)
 		return nil, err
 	case action == StreamAfterPolling && crossing.Past(s.Position().Confirmed):
 		crossing.Close()
@@ -83,7 +84,7 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 // stream is the Source that reads the replication slot.
 type stream struct {
 	*replication.Stream
-	slot     replication.Config
+	settings Settings
 	action   Action
 	walEnd   pglogrepl.LSN     // when the stream was opened
 	crossing *polling.Crossing // access to the progress row; nil if it is not needed
@@ -97,7 +98,7 @@ type stream struct {
 var errReadyToPoll = errors.New("polling can take over")
 
 func (s *stream) Info() Info {
-	return Info{Kind: KindStream, Start: uint64(s.Position().Confirmed), Slot: s.slot.Slot}
+	return Info{Kind: KindStream, Start: uint64(s.Position().Confirmed), Slot: s.settings.Replication.Slot}
 }
 
 func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
@@ -105,20 +106,32 @@ func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
 	s.report.board.attach(s, c)
 	reading, endReading := context.WithCancelCause(stop)
 	defer endReading(nil)
-	if s.action == SwitchToPolling {
-		defer background(reading, func(ctx context.Context) { endReading(s.awaitPollingBarrier(ctx)) })()
+	if task := s.sideTask(); task != nil {
+		defer background(reading, func(ctx context.Context) { endReading(task(ctx)) })()
 	}
 	c.Started(s.logFields)
 	err := s.Stream.Run(ctx, reading, c.Handler)
 	if stop.Err() == nil {
 		s.endedBy = context.Cause(reading)
 	}
-	return err
+	return s.retryIfRecoverable(ctx, err)
+}
+
+// sideTask returns the work that runs beside the stream, or nil. Its result ends reading.
+func (s *stream) sideTask() func(context.Context) error {
+	switch s.action {
+	case SwitchToPolling:
+		return s.awaitPollingBarrier
+	case StreamAndCheckpoint:
+		return s.checkpoint
+	default:
+		return nil
+	}
 }
 
 func (s *stream) logFields(e *zerolog.Event) {
 	at := s.Position()
-	e.Str("publication", s.slot.Publication).Stringer("confirmed_lsn", at.Confirmed).Str("system_id", at.SystemID).Int32("timeline", at.Timeline)
+	e.Str("publication", s.settings.Replication.Publication).Stringer("confirmed_lsn", at.Confirmed).Str("system_id", at.SystemID).Int32("timeline", at.Timeline)
 }
 
 // barrierInterval is how often a switch to polling checks the confirmed position.
@@ -159,7 +172,7 @@ func (s *stream) Finish(ctx context.Context) error {
 		return s.consumer.confirm(ctx, s.Stream.Finish)
 	}
 	if err := s.consumer.confirm(ctx, s.Stream.Finish); err != nil {
-		return fmt.Errorf("slot %q, position %s: %w", s.slot.Slot, s.confirmed(), err)
+		return fmt.Errorf("slot %q, position %s: %w", s.settings.Replication.Slot, s.confirmed(), err)
 	}
 	if s.endedBy == nil {
 		s.report.log.Info().Stringer("confirmed_lsn", s.confirmed()).Msg(stoppedMessage)
@@ -174,7 +187,7 @@ func (s *stream) Salvage(ctx context.Context, broken bool) error {
 	s.Close() // only an inactive slot can be advanced
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	return start.Advance(ctx, &s.slot, s.confirmed())
+	return start.Advance(ctx, &s.settings.Replication.Config, s.confirmed())
 }
 
 // Close also remembers the confirmed position. Acknowledgements that arrive later
