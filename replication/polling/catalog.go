@@ -188,33 +188,10 @@ func (c *Config) addProgress(ctx context.Context, conn *pgx.Conn, tables []*tabl
 	if err != nil {
 		return nil, fmt.Errorf("read the progress: %w", err)
 	}
-	for _, t := range tables {
-		if t.last >= t.done || !t.mayRead || !t.mayLook {
-			continue
-		}
-		anew, err := t.numberedAnew(ctx, conn, c.Position)
-		if err != nil {
-			return nil, err
-		}
-		if anew {
-			t.done, t.gaps = 0, 0 // as the relay will take it
-		}
-	}
 	return append(wrong, c.checkProgress(tables)...), nil
 }
 
-// numberedAnew reports whether a sequence that was set back has numbered all rows since, as after TRUNCATE … RESTART IDENTITY.
-func (t *table) numberedAnew(ctx context.Context, conn *pgx.Conn, position string) (yes bool, err error) {
-	err = conn.QueryRow(ctx, `SELECT coalesce(max(`+replication.Quote(position)+`), 0) <= coalesce(pg_sequence_last_value($1::text::regclass), 0) FROM `+t.quoted(), t.sequence).Scan(&yes)
-	if err != nil {
-		return false, fmt.Errorf("look for the last position of %s: %w", t, err)
-	}
-	return yes, nil
-}
-
-// checkProgress reports tables without a row of progress, and sequences that went
-// back behind rows that are still there: numbers come twice, and nothing tells which of their
-// events are relayed.
+// checkProgress reports tables without a progress row.
 func (c *Config) checkProgress(tables []*table) []error {
 	var errs []error
 	for _, t := range tables {
@@ -222,12 +199,6 @@ func (c *Config) checkProgress(tables []*table) []error {
 		case t.column == "" || t.sequence == "": // told already
 		case t.mode == "":
 			errs = append(errs, fmt.Errorf("%s has no row for %s and relay %s; outbox-relay -mode polling -print-ddl prints the SQL that adds it in the right moment", c.Progress, t, c.Name))
-		case t.mayLook && t.last < t.done:
-			errs = append(errs, &replication.Remedy{
-				Err:  fmt.Errorf("events up to %d of %s are relayed, but its sequence stands at %d: it was set back, and new events would be missed", t.done, t, t.last),
-				SQL:  []string{fmt.Sprintf("SELECT setval(%s, %d)", replication.Literal(t.sequence), t.done)},
-				Then: fmt.Sprintf("send what has come meanwhile with -resend '%s <= %d'", replication.Quote(c.Position), t.last),
-			})
 		}
 	}
 	return errs

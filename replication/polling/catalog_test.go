@@ -28,7 +28,7 @@ func TestCheckRefuses(t *testing.T) {
 		{"no progress", "id", `DELETE FROM outbox_relay`, "has no row for public.outbox"},
 		{"no progress table", "id", `DROP TABLE outbox_relay`, "there is no table public.outbox_relay"},
 		{"a sequence that was set back", "id", `INSERT INTO outbox (no, code) SELECT n, gen_random_uuid() FROM generate_series(1, 9) n; UPDATE outbox_relay SET done = 9; ALTER SEQUENCE outbox_id_seq RESTART`,
-			"SELECT setval('outbox_id_seq', 9)"},
+			"positions are being reused"},
 		{"a table that was emptied", "id", `INSERT INTO outbox (no, code) SELECT n, gen_random_uuid() FROM generate_series(1, 9) n; UPDATE outbox_relay SET done = 9; TRUNCATE outbox RESTART IDENTITY`, ""},
 		{"a table that is named no more", "id", `CREATE TABLE old (); INSERT INTO outbox_relay (name, outbox) VALUES ('relay', 'old')`, "old was relayed by relay"},
 	}
