@@ -86,8 +86,8 @@ func (t *Table) Unused(ctx context.Context, conn *pgx.Conn, in Range) (unused Ra
 		unused.Add(r)
 		return nil
 	}, t.SQL(`SELECT previous + 1, at - 1 FROM (
-			SELECT at, lag(at, 1, $1::int8 - 1) OVER (ORDER BY at) AS previous FROM (
-				SELECT $position::int8 FROM $outbox WHERE $position BETWEEN $1::int8 AND $2::int8
+			SELECT at, lag(at, 1, $1::int8 - 1) OVER (ORDER BY at ROWS 1 PRECEDING) AS previous FROM (
+				(SELECT $position::int8 FROM $outbox WHERE $position BETWEEN $1::int8 AND $2::int8 ORDER BY 1)
 				UNION ALL SELECT $2::int8 + 1) used(at)) pairs
 		WHERE at > previous + 1`), in.Lo, in.Hi)
 	if err != nil {
