@@ -50,7 +50,7 @@ func (s *settings) declareSnapshot(g *options.Group) {
 			"when_needed is like initial and also recreates a missing or lost slot. A snapshot requires SELECT on the tables and a free replication slot",
 		word[start.SnapshotMode], options.OneOf("no_data", "initial", "initial_only", "always", "when_needed"))
 	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL")
-	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is physical order")
+	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is table.field.position if it exists, otherwise physical order")
 }
 
 // declareTables adds the lists that choose tables, messages and columns.
@@ -112,6 +112,7 @@ func (s *settings) connection() start.Config {
 	config.Connect = func() (*pgx.ConnConfig, error) { return s.database.Connect() }
 	config.CreateSlot = config.CreateSlot || s.relay.DropSlotOnStop
 	config.IgnoreUnlisted = s.relay.Errors.Unlisted == pipeline.UnlistedWarn
+	config.Selection.Position = s.polling.Position
 	config.ApplicationName = postgres.ApplicationName(program)
 	return config
 }
@@ -124,6 +125,8 @@ func (s *settings) polls() *polling.Config {
 	config := s.polling
 	config.Dial, config.Name, config.Tables = database.Dial, database.Slot, &s.relay.Replication.Tables
 	config.Before, config.Selection = database.Snapshot == start.Initial, database.Selection
+	config.Recover = s.relay.Recover
+	config.EventColumns = []string{s.router.EventID, s.router.EventKey, s.router.EventPayload}
 	config.Owner = database.ApplicationName + " " + outbox.NewID()
 	return &config
 }

@@ -77,6 +77,9 @@ func (o *outbox) recentlySkipped() progress.Ranges {
 }
 
 func (o *outbox) warnLate(position int64) {
-	o.sampledLog.Warn().Int64("position", position).
+	if !o.lateLog.Allow(time.Now()) {
+		return
+	}
+	o.log.Warn().Int64("position", position).
 		Msg("sending a late row, possibly out of order: its position was not allocated by the transaction that inserted it")
 }

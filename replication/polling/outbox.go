@@ -5,6 +5,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -12,8 +13,9 @@ import (
 // outbox is the state of one polled table.
 type outbox struct {
 	table
-	log        zerolog.Logger
-	sampledLog zerolog.Logger
+	log       zerolog.Logger
+	lateLog   loglimit.Limiter
+	unusedLog loglimit.Limiter
 
 	numbered   *progress.Table
 	rel        *schema.Relation

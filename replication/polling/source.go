@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -72,8 +71,7 @@ func (s *Source) open(ctx context.Context) (err error) {
 	}
 	for _, t := range tables {
 		log := s.cfg.Log.With().Stringer("table", t).Logger()
-		sampled := log.Sample(&zerolog.BurstSampler{Burst: 3, Period: time.Minute})
-		s.outboxes = append(s.outboxes, &outbox{table: *t, log: log, sampledLog: sampled})
+		s.outboxes = append(s.outboxes, &outbox{table: *t, log: log})
 	}
 	rows, err := s.lead(ctx)
 	if err != nil {

@@ -121,8 +121,8 @@ func (s *Source) reportVanished(o *outbox, last int64, now progress.Activity) {
 	if tail+removed > 0 {
 		s.report.Vanished(o.String(), tail+removed)
 	}
-	for _, run := range unexplained {
-		o.sampledLog.Info().Int64("from", run.Lo).Int64("to", run.Hi).
+	if len(unexplained) > 0 && o.unusedLog.Allow(time.Now()) {
+		o.log.Info().Int64("from", unexplained[0].Lo).Int64("to", unexplained[0].Hi).
 			Msg("a long run of positions has no rows, as after a large rollback or after the sequence was raised")
 	}
 }
