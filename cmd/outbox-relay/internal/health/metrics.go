@@ -78,7 +78,7 @@ func NewMetrics(reg prometheus.Registerer, slot string, maxTopics int) *Metrics 
 		rebuilds:     vector("producer_rebuilds_total", "reason", "Times that a partition needed a new producer epoch."),
 		reconnects:   vector("reconnects_total", "reason", "Sessions that failed and were retried."),
 		recoveries:   vector("slot_recoveries_total", "cause", "Slot recoveries started by this process (slot.recover)."),
-		Schemas:      vector("schema_registry_requests_total", "result", "Schema registry lookups by result: registered, refused or failed."),
+		Schemas:      vector("schema_registry_requests_total", "result", "Schema registry lookups by result: registered, refused, failed or lost."),
 		latency: factory.NewHistogram(prometheus.HistogramOpts{
 			Name:    metricPrefix + "event_delay_seconds",
 			Help:    "Latency from commit to acknowledgement.",

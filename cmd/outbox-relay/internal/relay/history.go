@@ -14,7 +14,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
-var reconnectBackoff = backoff.Policy{Initial: 100 * time.Millisecond, Max: 10 * time.Second, Jitter: 0.5}
+var (
+	// connectBackoff is short, so that events flow soon after PostgreSQL is back.
+	connectBackoff = backoff.Policy{Initial: 100 * time.Millisecond, Max: 2 * time.Second, Jitter: 0.5}
+	// sessionBackoff is for retries that need an operator, or make the server decode WAL again.
+	sessionBackoff = backoff.Policy{Initial: 100 * time.Millisecond, Max: 10 * time.Second, Jitter: 0.5}
+)
 
 // history is what earlier sessions mean for the backoff and the exit code.
 type history struct {
@@ -23,6 +28,7 @@ type history struct {
 
 	failures    int  // since a session last made progress
 	undelivered int  // events that were read, and that no later session has taken over
+	opened      bool // the latest attempt got as far as a session
 	established bool // the configuration has worked once
 }
 
@@ -45,17 +51,28 @@ func (h *history) progressed() {
 }
 
 func (h *history) sessionEnded(kind source.Kind, result sessionResult, err error) {
+	h.opened = true
 	h.undelivered = max(h.undelivered-result.acked, result.unacked)
 	// A snapshot can open and still fail on its configuration, such as snapshot.where.
 	readRows := result.acked+result.unacked > 0 && replication.ClassOf(err) == replication.Transient
 	h.established = h.established || kind != source.KindSnapshot || readRows
 }
 
+// nextDelay counts a failure and returns the time until the next attempt.
+func (h *history) nextDelay(err error) time.Duration {
+	policy := sessionBackoff
+	if !h.opened && replication.ClassOf(err) == replication.Transient {
+		policy = connectBackoff
+	}
+	h.opened = false
+	h.failures++
+	return policy.Delay(h.failures)
+}
+
 // backOff reports a failure, and waits until the next attempt is due or ctx is done.
 func (h *history) backOff(ctx context.Context, err error) {
-	h.failures++
 	h.monitor.Failed(err)
-	reason, delay := replication.Reason(err), reconnectBackoff.Delay(h.failures)
+	reason, delay := replication.Reason(err), h.nextDelay(err)
 	h.failureLog.FailedBy(reason, err, func(e *zerolog.Event) {
 		e.Str("reason", reason).Stringer("backoff", delay.Round(time.Millisecond))
 	})
