@@ -263,6 +263,22 @@ tests:
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
       - { eval_time: 70m, alertname: OutboxRelaySlotCreated }
 
+  - name: a relay recovers its slot at startup, and is restarted soon after
+    interval: 1m
+    input_series:
+      - { series: 'outbox_relay_last_recovery_timestamp_seconds{instance="a", slot="s"}', values: "_x10 600x5" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: OutboxRelaySlotRecovered }
+      - eval_time: 40m
+        alertname: OutboxRelaySlotRecovered
+        exp_alerts:
+          - exp_labels: { severity: warning, slot: s }
+            exp_annotations:
+              summary: Slot s needed an automatic recovery
+              description: The slot was lost or incomplete, and the relay sends the missing events from the outbox table. Expect a few duplicates.
+              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotrecovered
+      - { eval_time: 71m, alertname: OutboxRelaySlotRecovered }
+
   - name: somebody updates the outbox
     interval: 1m
     input_series:

@@ -148,6 +148,15 @@ spec:
             description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
+        - alert: OutboxRelaySlotRecovered
+          expr: time() - max by (slot) (max_over_time(outbox_relay_last_recovery_timestamp_seconds[1h])) < 3600
+          labels:
+            severity: warning
+          annotations:
+            summary: Slot {{ $labels.slot }} needed an automatic recovery
+            description: The slot was lost or incomplete, and the relay sends the missing events from the outbox table. Expect a few duplicates.
+            runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotrecovered
+
         - alert: OutboxRelayUpdatesIgnored
           expr: sum by (slot) (increase(outbox_relay_ignored_changes_total{operation="update"}[15m])) > 0
           labels:
