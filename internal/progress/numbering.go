@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -58,6 +59,9 @@ func (t *Table) CheckRow(ctx context.Context, conn *pgx.Conn, row *Row) (*Observ
 		verified = Horizon{Next: o.widen(row.XID) + 1}
 	}
 	reset, err := t.Check(ctx, conn, &row.Cursor, verified, o)
+	if err == nil && reset == nil && row.State.Origin == t.Origin {
+		reset, err = t.CheckHead(ctx, conn, row.State.Head, row.Done)
+	}
 	return o, reset, err
 }
 
@@ -65,7 +69,7 @@ func (t *Table) CheckRow(ctx context.Context, conn *pgx.Conn, row *Row) (*Observ
 // the database only if the observation is suspicious.
 func (t *Table) Check(ctx context.Context, conn *pgx.Conn, c *Cursor, verified Horizon, o *Observation) (*Reset, error) {
 	if position := o.sharedPosition(c, verified); position != 0 {
-		return &Reset{Mixed: true, Reason: fmt.Sprintf("a new row of %s has position %d, which a delivered row also has", t.Name, position)}, nil
+		return t.sharedReset(position), nil
 	}
 	replaced, err := t.replaced(ctx, conn, c, verified, o)
 	if err != nil || !replaced && o.Last >= max(c.Done, o.Highest) {
@@ -91,6 +95,14 @@ func (t *Table) Check(ctx context.Context, conn *pgx.Conn, c *Cursor, verified H
 		reset.Harmless, reset.Resume = true, c.Anchor.Position
 	}
 	return reset, nil
+}
+
+// sharedReset describes a position with several rows. It returns nil for position 0.
+func (t *Table) sharedReset(position int64) *Reset {
+	if position == 0 {
+		return nil
+	}
+	return &Reset{Mixed: true, Reason: fmt.Sprintf("a new row of %s has position %d, which an earlier row also has", t.Name, position)}
 }
 
 // sharedPosition returns a covered position that has gained a second row, or 0.
@@ -126,11 +138,16 @@ func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verifie
 	err := conn.QueryRow(ctx, t.SQL(`SELECT relfilenode <> oid AND $recent
 			AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = $table_oid AND $recent)
 		FROM pg_catalog.pg_class WHERE oid = $sequence_oid`,
-		"$recent", fmt.Sprintf("age(xmin) BETWEEN 0 AND age('%d'::xid)", uint32(verified.Next)))).Scan(&restarted)
+		"$recent", verified.newerSQL())).Scan(&restarted)
 	if err != nil {
 		return false, fmt.Errorf("check whether sequence %s was restarted: %w", t.Sequence, err)
 	}
 	return restarted, nil
+}
+
+// newerSQL is true for a row whose transaction got its id after the horizon.
+func (h Horizon) newerSQL() string {
+	return fmt.Sprintf("age(xmin) BETWEEN 0 AND age('%d'::xid)", uint32(h.Next))
 }
 
 // olderSQL is true for a row that was certainly committed before the horizon. It is false for
@@ -148,7 +165,7 @@ func (h Horizon) olderSQL() string {
 func (s Store) Repair(t *Table, row *Row) string {
 	var verified Horizon
 	if row.State.Origin == t.Origin {
-		verified = row.State.Verified
+		verified = cmp.Or(row.State.Head.Seen, row.State.Verified)
 	}
 	clearState := ""
 	if row.Migrated {

@@ -72,6 +72,7 @@ type State struct {
 	// Origin is the server and table that the transaction ids and counters belong to.
 	Origin   Origin     `json:"origin"`
 	Verified Horizon    `json:"verified"`
+	Head     Head       `json:"head,omitzero"`
 	Activity Activity   `json:"activity"`
 	Backlog  []Sighting `json:"backlog,omitempty"`
 	// Snapshotted reports that the rows that predate the setup were sent.

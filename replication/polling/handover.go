@@ -90,6 +90,9 @@ func (s *Source) switchToReplication(ctx context.Context) error {
 			return err
 		}
 		reset, err := o.numbered.Check(ctx, s.conn, &o.acked, o.verified, seen)
+		if err == nil && reset == nil {
+			reset, err = o.numbered.CheckHead(ctx, s.conn, o.head.current, o.acked.Done)
+		}
 		if err != nil {
 			return err
 		}

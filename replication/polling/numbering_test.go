@@ -180,3 +180,49 @@ func TestSharedPositionsHaltUntilRepaired(t *testing.T) {
 		})
 	}
 }
+
+// The sequence catches up at once, and the rows that reuse positions commit only after the
+// relay has moved far beyond them.
+func TestSlowCommitOfReusedPositionsHalts(t *testing.T) {
+	t.Parallel()
+	for _, stopped := range []bool{false, true} {
+		t.Run(fmt.Sprintf("stopped=%t", stopped), func(t *testing.T) {
+			t.Parallel()
+			db := outboxDB(t)
+			r := relayOldRows(t, db)
+			slow := db.Connect(t)
+			execute(t, slow, `BEGIN; INSERT INTO outbox (id, position) OVERRIDING SYSTEM VALUE VALUES ('a', 19), ('b', 20)`)
+			db.Exec(t, insertSQL("later", 50))
+			rows(r).want(t, numbered("later", 50)...)
+			awaitRenewals(t, db, 4)
+			if stopped {
+				r.end(t, true)
+			}
+			execute(t, slow, `COMMIT`)
+			wantDistrusted(t, db)
+			if !stopped {
+				await(t, db, `SELECT lease_until = 'infinity' FROM outbox_relay`)
+			}
+			_, err := polling.Open(t.Context(), config(t, db.DSN, "a"), newEvents())
+			var repair *replication.Remedy
+			if !errors.As(err, &repair) {
+				t.Fatalf("a restart returned %v, want a repair", err)
+			}
+			db.Exec(t, repair.SQL[0])
+			await(t, db, `SELECT done < 19 FROM outbox_relay`)
+			r = startRelay(t, db)
+			write(t, db.Connect(t), "next")
+			await(t, db, `SELECT done = 71 AND state #>> '{head,position}' = '71' FROM outbox_relay`)
+			r.end(t, true)
+		})
+	}
+}
+
+func TestResetBeforeCleanupCommitsDoesNotHalt(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	r := relayOldRows(t, db)
+	db.Exec(t, `DELETE FROM outbox; SELECT setval('outbox_position_seq', 1, false), pg_sleep(0.1)`)
+	write(t, db.Connect(t), "new")
+	rows(r).want(t, "new")
+}

@@ -36,6 +36,7 @@ type outbox struct {
 	begun       bool // the rows that predate the setup are acknowledged, or not wanted
 	snapshotted bool // they were sent
 
+	head     headWatch
 	tracker  gapTracker
 	sweep    sweep
 	ages     ages
@@ -47,6 +48,7 @@ func (o *outbox) state() progress.State {
 	return progress.State{
 		Origin:      o.numbered.Origin,
 		Verified:    o.verified,
+		Head:        o.head.current,
 		Activity:    o.vanished.baseline,
 		Backlog:     o.ages.summary(),
 		Snapshotted: o.snapshotted && o.begun,

@@ -134,6 +134,9 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	if valid, err := s.validate(ctx, o, seen, h); !valid {
 		return err
 	}
+	if err := s.advanceHead(ctx, o, seen.Head(&o.read)); err != nil {
+		return err
+	}
 	s.reportVanished(o, seen.Last, activity)
 	if seen.Highest == 0 && seen.Last > o.read.Done {
 		return s.note(entry{of: o, at: seen.Last, kind: advanced}, h)

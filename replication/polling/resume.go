@@ -1,6 +1,7 @@
 package polling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 	o.fresh, o.snapshotted, o.begun = row.Fresh, row.State.Snapshotted, !row.Fresh
 	o.acked, o.ages.sightings = row.Clone(), row.State.Backlog
 	if row.State.Origin == o.numbered.Origin {
-		o.verified = row.State.Verified
+		o.verified, o.head.current = row.State.Verified, row.State.Head
 	}
 	var seen *progress.Observation
 	var reset *progress.Reset
@@ -29,6 +30,7 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 		if err := s.completeState(ctx, o, row.State, seen); err != nil {
 			return err
 		}
+		o.head.current = cmp.Or(o.head.current, seen.Head(&o.acked))
 		return s.warnAboutOlderRows(ctx, o, row)
 	})
 	o.read = o.acked.Clone()
@@ -95,6 +97,7 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *progress.Res
 	o.acked.Rewind(reset.Resume)
 	o.read, o.verified = o.acked.Clone(), seen.Now
 	o.tracker, o.sweep, o.ages = gapTracker{}, sweep{}, ages{}
+	o.head = headWatch{current: seen.Head(&o.read)}
 	err := pinned(ctx, s.conn, func(ctx context.Context) error {
 		activity, err := o.numbered.Activity(ctx, s.conn)
 		if err != nil {

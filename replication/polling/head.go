@@ -1,0 +1,41 @@
+package polling
+
+import (
+	"context"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+// headWatch moves a table's progress.Head forward, and checks each stretch of positions once.
+type headWatch struct {
+	current progress.Head
+	next    progress.Head
+	writers writerWait // that were open when next was seen
+}
+
+// advanceHead takes one step. It halts polling if two rows share a position.
+func (s *Source) advanceHead(ctx context.Context, o *outbox, now progress.Head) error {
+	w := &o.head
+	if !w.writers.started {
+		if now.Position <= w.current.Position {
+			return nil
+		}
+		w.next = now
+	}
+	if ended, err := w.writers.ended(ctx, s.conn, []uint32{o.oid}); !ended {
+		return err
+	}
+	var reset *progress.Reset
+	err := pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+		reset, err = o.numbered.CheckHead(ctx, s.conn, w.current, o.read.Done)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if reset != nil {
+		return s.handleReset(ctx, o, reset, nil)
+	}
+	*w = headWatch{current: w.next}
+	return nil
+}
