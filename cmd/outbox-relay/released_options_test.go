@@ -54,6 +54,14 @@ func TestOldSpellings(t *testing.T) {
 	}
 }
 
+func TestRetryDelayLimitsBackoff(t *testing.T) {
+	t.Parallel()
+	config := mustParseArgs(t, "-errors.retry.delay.max.ms=50").kafka
+	if config.RetryBackoff.Milliseconds() != 50 || config.RetryBackoffMax.Milliseconds() != 50 {
+		t.Errorf("backoff is %s to %s, want 50ms", config.RetryBackoff, config.RetryBackoffMax)
+	}
+}
+
 func TestTransformCallSyntax(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

@@ -65,6 +65,7 @@ func (s *settings) declareErrors(g *options.Group) {
 	g.Bool(&d.Context, "errors.deadletterqueue.context.headers.enable", true, "add the __connect.errors.* headers to dead letters")
 	g.Bool(&d.LogEach, "errors.log.enable", false, "log every dead letter, instead of a summary")
 	g.Bool(&d.LogRecord, "errors.log.include.messages", false, "also log the key and headers of each dead letter")
+	s.declareRetryLimits(g)
 	options.Parsed(g, &e.FailUnexpanded, "expand.json.failure", "pass", "how to handle a payload that cannot be expanded: pass sends it as a string, like Debezium; fail treats the event as undeliverable", is("fail"), options.OneOf("pass", "fail"))
 	options.Parsed(g, &e.Skip.Place, "skip.lsn", "", "skip the event at this `LSN` and index, such as 16/B374D848#2; copy it from the error that stopped the relay", pipeline.ParsePlace)
 	g.String(&e.Skip.ID, "skip.id", "", "skip the event with this `id`; if skip.lsn is also set, both must match")

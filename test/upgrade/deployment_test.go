@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
@@ -45,8 +46,9 @@ func forEachRelease(t *testing.T, test func(*testing.T, release.Version)) {
 }
 
 const (
-	eventTopic     = "outbox.event.order"
-	heartbeatTopic = "__debezium-heartbeat.shop"
+	eventTopic      = "outbox.event.order"
+	deadLetterTopic = "dead-letters"
+	heartbeatTopic  = "__debezium-heartbeat.shop"
 )
 
 // deployment is a database with an outbox table, and a broker whose outages the test controls.
@@ -54,6 +56,7 @@ type deployment struct {
 	*pgtest.DB
 	slot       string
 	bootstrap  string
+	cluster    *kfake.Cluster
 	brokerDown atomic.Bool
 }
 
@@ -64,10 +67,9 @@ func newDeployment(t *testing.T) *deployment {
 	if err := load.CreateTable(t.Context(), d.DSN); err != nil {
 		t.Fatal(err)
 	}
-	bootstrap, cluster := kafkatest.NewFake(t, 3, []string{eventTopic, heartbeatTopic})
-	d.bootstrap = bootstrap
-	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
-		cluster.KeepControl()
+	d.bootstrap, d.cluster = kafkatest.NewFake(t, 3, []string{eventTopic, deadLetterTopic, heartbeatTopic})
+	d.cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		d.cluster.KeepControl()
 		if d.brokerDown.Load() {
 			return nil, errors.New("broker is down"), true
 		}

@@ -15,6 +15,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(pgtest.WithShared(m))) }
 
 const (
+	exitRestart       = 1
 	exitConfiguration = 2
 	exitIntervention  = 3
 )

@@ -18,6 +18,9 @@ type Group struct {
 	options []*Option
 }
 
+// Rule adds a rule to the group's Set.
+func (g *Group) Rule(check func() error, names ...string) { g.set.Rule(check, names...) }
+
 // String declares an option whose value is taken as it is.
 func (g *Group) String(dst *string, name, def, help string, attrs ...Attr) {
 	declare(g, dst, name, def, def, help, "string", parseString, attrs)
