@@ -39,22 +39,24 @@ func run(ctx context.Context, p daemon.Process) error {
 	case err != nil:
 		return daemon.Configuration(err)
 	}
-	return serve(ctx, p, s)
+	return serve(ctx, p, set, s)
 }
 
 // serve prunes until ctx is done, once, or until it cannot go on.
-func serve(ctx context.Context, p daemon.Process, s *settings) error {
+func serve(ctx context.Context, p daemon.Process, set *options.Set, s *settings) error {
 	log := logging.New(p.Stderr, s.log)
+	set.LogDeprecated(log)
 	reg := buildinfo.Registry(prune.Namespace, buildinfo.Version(version))
 	pruner := s.build(reg, log, p)
 	if s.prune.Once {
 		err := pruner.Run(ctx)
 		if errors.Is(err, context.Canceled) { // a signal has ended it, whatever statement was under way
-			err = fmt.Errorf("the pass was broken off; what it has deleted was proven: %w", context.Cause(ctx))
+			err = fmt.Errorf("pass interrupted; only delivered rows were deleted: %w", context.Cause(ctx))
 		}
 		return finish(log, err)
 	}
 	s.web.Ready, s.web.Status, s.web.Log = pruner.Ready, func(*http.Request) any { return pruner.Status() }, log
+	s.web.FrontPage = http.HandlerFunc(serveIndex)
 	server := web.New(s.web, reg)
 	if err := server.Listen(ctx); err != nil {
 		return daemon.Configuration(err)

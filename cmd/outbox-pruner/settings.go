@@ -8,23 +8,28 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
+	"github.com/outbox-relay/outbox-relay/cmd/internal/metricdoc"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
+	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // settings are the values of all options.
 type settings struct {
-	database     postgres.Database
-	prune        prune.Config
-	slots        []string
-	publications []string
+	database       postgres.Database
+	prune          prune.Config
+	slots          []string
+	publications   []string
+	shards         int
+	dropPartitions bool
 
 	web web.Config
 	log logging.Config
@@ -36,73 +41,108 @@ func declare() (*options.Set, *settings) {
 	set := options.New(options.Program{
 		Name:    program,
 		Version: buildinfo.Version(version),
-		Summary: "Deletes rows of outbox tables that are old and proven to be relayed, in small transactions that the application does not feel.",
+		Summary: "Deletes expired outbox rows in small batches once their delivery is proven. Also maintains partitions and cleans up inbox tables.",
 		Examples: []string{
-			"# The role and the table that it needs:\noutbox-pruner -print-sql -table.include.list public.outbox",
-			"# What would go, and what is kept:\noutbox-pruner -database.url postgres://outbox_pruner@db:5432/shop \\\n  -slot.name outbox_relay -retention 72h -dry-run",
+			"# Print the SQL for the role and the state table:\noutbox-pruner -print-sql -table.include.list public.outbox",
+			"# Preview what would be deleted:\noutbox-pruner -database.url postgres://outbox_pruner@db:5432/shop \\\n  -slot.name outbox_relay -retention 72h -dry-run",
 			"# As a daemon, for two relays:\noutbox-pruner -config /etc/outbox-relay/outbox-pruner.conf \\\n  -slot.name outbox_relay,warehouse",
 		},
-		Footer: "Exit codes: 0 stopped in order or pass done, 1 starting again may help, 2 the configuration must change, 3 a person must decide.",
+		Footer: "Exit codes: 0 graceful shutdown or pass complete, 1 transient error, 2 configuration error, 3 manual intervention required.",
 	})
-	s.database.Declare(set.Group("PostgreSQL"), "the rights that -print-sql lists", "the outbox table")
-	s.declareProof(set.Group("Proof"))
-	s.declareDeletion(set.Group("Deletion"))
+	s.database.Declare(set.Group("PostgreSQL"), "the privileges that -print-sql lists", "the outbox table")
+	s.declareProof(set.Group("Proof of delivery"))
+	s.declareOutbox(set.Group("Outbox"))
+	s.declareInbox(set.Group("Inbox"))
+	s.declarePartitions(set.Group("Partitions"))
+	s.declareBatches(set.Group("Batches"))
 	s.declareOperation(set.Group("Operation"))
 	set.Rule(s.database.Check)
-	set.Rule(s.complete, "table.include.list", "slot.name", "publication.name", "assume.relayed.before", "once", "dry-run")
+	set.Rule(func() error { return s.completeTables(set) }, "table.include.list", "inbox.table")
+	set.Rule(s.completeRetention, "retention.by")
+	set.Rule(func() error { return s.completePartitions(set) }, "partitions", "partitions.drop")
+	set.Rule(s.completeSlots, "slot.name", "publication.name", "shard.count")
+	set.Rule(s.completeOperation, "assume.relayed.before", "once", "dry-run")
 	return set, s
 }
 
 func (s *settings) declareProof(g *options.Group) {
-	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "`slots` of the relays that must have confirmed a row before it goes, separated by commas")
-	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots; one for all, or one for each")
-	options.Parsed(g, &s.prune.Progress.Table, "progress.table", polling.DefaultProgress.String(), "`table` in which polling relays keep how far they are", replication.ParseName)
-	g.String(&s.prune.Progress.Column, "table.field.position", polling.DefaultPosition, "`column` that orders polling", options.NotEmpty())
-	options.Parsed(g, &s.prune.State, "state.table", "public.outbox_pruner", "`table` in which the pruner keeps what is proven", replication.ParseName)
-	g.Duration(&s.prune.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the slots to confirm", options.AtLeast(time.Duration(0)))
-	options.Parsed(g, &s.prune.AssumeBefore, "assume.relayed.before", "", "with -once: take rows from before this `time` (2026-11-30T12:00:00Z) for relayed, without proof", parseTime)
+	p := &s.prune
+	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
+	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots: one for all, or one per slot")
+	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
+		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/upgrading.md"))
+	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),
+		"progress `table` of relays with -mode polling or -slot.recover", replication.ParseName)
+	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "position `column` of those relays", options.NotEmpty())
+	options.Parsed(g, &p.State, "state.table", "public.outbox_pruner", "`table` that stores the pruner's state", replication.ParseName)
+	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))
+	options.Parsed(g, &p.AssumeBefore, "assume.relayed.before", "",
+		"treat rows older than this `time` (2026-11-30T12:00:00Z) as delivered, without proof", parseTime)
 }
 
-func (s *settings) declareDeletion(g *options.Group) {
-	options.Parsed(g, &s.prune.Tables, "table.include.list", "public.outbox", "outbox `tables`, as names schema.table, separated by commas", parseNames)
-	g.Duration(&s.prune.Retention, "retention", 168*time.Hour, "age from which a relayed row is deleted", options.AtLeast(time.Duration(0)))
-	g.Bool(&s.prune.DropPartitions, "partitions.drop", false, "drop old partitions whose rows are all relayed; needs the rights of their owner")
-	g.Int(&s.prune.BatchPages, "batch.pages", 32, "`pages` (8 kB) for each transaction", options.AtLeast(1), options.AtMost(100_000))
-	g.Duration(&s.prune.Pause, "pause", 100*time.Millisecond, "shortest pause after a transaction that has deleted rows", options.AtLeast(time.Duration(0)))
+func (s *settings) declareBatches(g *options.Group) {
+	p := &s.prune
+	g.Int(&p.BatchPages, "batch.pages", 32, "maximum table `pages` (8 kB) per transaction", options.AtLeast(1), options.AtMost(100_000))
+	g.Int(&p.BatchSize, "batch.size", 0, "maximum `rows` deleted per transaction; 0 leaves the limit to batch.pages", options.AtLeast(0), options.AtMost(100_000))
+	g.Duration(&p.Pause, "pause", 100*time.Millisecond, "minimum delay after a transaction that deleted rows", options.AtLeast(time.Duration(0)))
+	g.Duration(&p.LockTimeout, "lock.timeout", prune.DefaultLockTimeout,
+		"maximum wait for a lock; writers are blocked while a partition change waits", options.AtLeast(time.Millisecond))
+	g.Duration(&p.StatementTimeout, "statement.timeout", prune.DefaultStatementTimeout, "timeout for one batch", options.AtLeast(time.Millisecond))
 }
 
 func (s *settings) declareOperation(g *options.Group) {
-	g.Bool(&s.prune.Once, "once", false, "make one pass and exit, for cron")
+	g.Bool(&s.prune.Once, "once", false, "run one pass and exit, for cron")
 	g.Bool(&s.prune.DryRun, "dry-run", false, "print how many rows would be deleted, and exit")
-	g.Duration(&s.prune.Interval, "interval", time.Minute, "pause between two passes", options.AtLeast(time.Second))
+	g.Duration(&s.prune.Interval, "interval", time.Minute, "interval between passes", options.AtLeast(time.Second))
 	s.web.Declare(g, ":9291")
 	s.log.Declare(g)
-	g.Info("print-sql", "print the SQL for the pruner's role and its table, and exit", s.setupSQL)
+	g.Info("print-sql", "print the SQL for the pruner's role and state table, and exit", s.setupSQL)
+	metricdoc.Declare(g, prune.Namespace, func(reg prometheus.Registerer) { prune.NewMetrics(reg) })
 }
 
-// complete checks what belongs together, and pairs slots with their publications.
-func (s *settings) complete() error {
+func (s *settings) completeOperation() error {
 	s.prune.Once = s.prune.Once || s.prune.DryRun
-	if !s.prune.AssumeBefore.IsZero() && !s.prune.Once {
-		return errors.New("assume.relayed.before: it is for the rows that are there now; give it with -once or -dry-run")
-	}
-	if len(s.slots) == 0 {
-		return errors.New("slot.name: name the relay's slot; without one nothing proves that a row was relayed")
-	}
-	if n := len(s.publications); n != 1 && n != len(s.slots) {
-		return fmt.Errorf("publication.name: %d names for %d slots; give one for all, or one for each", n, len(s.slots))
-	}
-	for i, name := range s.slots {
-		s.prune.Slots = append(s.prune.Slots, prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]})
+	if s.prune.AssumeBefore.After(time.Now()) && !s.prune.Once {
+		return errors.New("assume.relayed.before: the time is in the future, so it would cover rows that are not written yet; use a past time")
 	}
 	return nil
+}
+
+// completeSlots pairs slots with their publications.
+func (s *settings) completeSlots() error {
+	if len(s.prune.Tables) == 0 {
+		return nil
+	}
+	if len(s.slots) == 0 {
+		return errors.New("slot.name: is empty, so delivery cannot be proven; name the relay's slot")
+	}
+	if n := len(s.publications); n != 1 && n != len(s.slots) {
+		return fmt.Errorf("publication.name: %d names for %d slots; give one for all, or one per slot", n, len(s.slots))
+	}
+	for i, name := range s.slots {
+		slot := prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]}
+		s.prune.Slots = append(s.prune.Slots, expandShards(slot, s.shards)...)
+	}
+	return nil
+}
+
+// expandShards returns the slot and publication of each shard.
+func expandShards(base prune.Slot, count int) []prune.Slot {
+	if count == 1 {
+		return []prune.Slot{base}
+	}
+	slots := make([]prune.Slot, count)
+	for i := range slots {
+		slots[i] = prune.Slot{Name: shard.Name(base.Name, i, count), Publication: shard.Name(base.Publication, i, count)}
+	}
+	return slots
 }
 
 func (s *settings) setupSQL(_ context.Context, asked *options.InfoError) (string, error) {
 	if asked.Mistakes != nil {
 		return "", asked.Mistakes
 	}
-	return prune.SetupSQL(s.role(), s.prune.Tables, s.prune.State), nil
+	return s.prune.SetupSQL(s.role()), nil
 }
 
 // role is as whom the pruner connects, for the SQL that makes the role. The database need not be known for that.
@@ -119,6 +159,9 @@ func (s *settings) role() string {
 // parseNames reads tables separated by commas.
 func parseNames(text string) (names []replication.Name, err error) {
 	for part := range strings.SplitSeq(text, ",") {
+		if strings.TrimSpace(part) == "" {
+			continue
+		}
 		name, err := replication.ParseName(part)
 		if err != nil {
 			return nil, err

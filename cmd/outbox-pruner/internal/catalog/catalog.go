@@ -35,7 +35,7 @@ func ReadServer(ctx context.Context, conn *pgx.Conn) (s Server, err error) {
 			CASE WHEN standby THEN '' ELSE left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END, CASE WHEN standby THEN '0/0' ELSE pg_current_wal_flush_lsn()::text END
 		FROM pg_is_in_recovery() standby`).Scan(&standby, &s.Version, &s.System, &s.Now, &s.Timeline, &s.Flushed)
 	if err != nil {
-		return s, fmt.Errorf("ask the server where it is: %w", err)
+		return s, fmt.Errorf("read the server's WAL position: %w", err)
 	}
 	if standby {
 		return s, replication.Transient.Problem("standby", "connected to a standby; add target_session_attrs=read-write to the connection string so that the primary is chosen")
@@ -46,7 +46,7 @@ func ReadServer(ctx context.Context, conn *pgx.Conn) (s Server, err error) {
 // FreshXID takes a transaction number: every one above it is given out later. That writes some WAL.
 func FreshXID(ctx context.Context, conn *pgx.Conn) (xid proof.XID, err error) {
 	if err = conn.QueryRow(ctx, `SELECT pg_catalog.pg_current_xact_id()::text::int8`).Scan(&xid); err != nil {
-		return 0, fmt.Errorf("take a transaction number: %w", err)
+		return 0, fmt.Errorf("allocate a transaction ID: %w", err)
 	}
 	return xid, nil
 }
@@ -63,22 +63,9 @@ func Now(ctx context.Context, conn *pgx.Conn) (m Moment, err error) {
 	err = conn.QueryRow(ctx, `SELECT pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::text::int8, pg_catalog.pg_current_wal_insert_lsn()::text, pg_catalog.clock_timestamp()`).
 		Scan(&m.Horizon, &m.End, &m.At)
 	if err != nil {
-		return m, fmt.Errorf("ask the server what is over: %w", err)
+		return m, fmt.Errorf("read the current snapshot: %w", err)
 	}
 	return m, nil
-}
-
-// LongWriter names the transaction that has been open for longest of all that have written, in whatever database, if that is longer
-// than age; "" if there is none that this role may see (pg_read_all_stats). Prepared ones anybody sees.
-func LongWriter(ctx context.Context, conn *pgx.Conn, age time.Duration) (who string, err error) {
-	err = conn.QueryRow(ctx, `SELECT coalesce((SELECT who FROM (
-			SELECT 'pid ' || pid || ', ' || coalesce(nullif(application_name, ''), 'no application name'), xact_start FROM pg_catalog.pg_stat_activity WHERE backend_xid IS NOT NULL
-			UNION ALL SELECT 'prepared transaction ' || gid, prepared FROM pg_catalog.pg_prepared_xacts) w(who, began)
-		WHERE began < clock_timestamp() - $1::interval ORDER BY began LIMIT 1), '')`, age).Scan(&who)
-	if err != nil {
-		return "", fmt.Errorf("look for the oldest transaction: %w", err)
-	}
-	return who, nil
 }
 
 // Table is a table that is pruned.
@@ -87,6 +74,9 @@ type Table struct {
 	OID         uint32
 	Partitioned bool // it has partitions
 	Partition   bool // it is one
+	Owner       string
+	OwnerMember bool // this role can SET ROLE to the owner
+	RowSecurity bool // policies apply to this role
 }
 
 // ReadTable looks a table up and refuses one that cannot be pruned, by whatever role.
@@ -94,12 +84,13 @@ func ReadTable(ctx context.Context, conn *pgx.Conn, name replication.Name) (*Tab
 	t := &Table{Name: name}
 	var kind string
 	var children bool
-	err := conn.QueryRow(ctx, `SELECT c.oid, c.relkind::text, c.relispartition, c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits i WHERE i.inhparent = c.oid)
+	err := conn.QueryRow(ctx, `SELECT c.oid, c.relkind::text, c.relispartition, c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits i WHERE i.inhparent = c.oid),
+			pg_catalog.pg_get_userbyid(c.relowner)::text, pg_catalog.pg_has_role(c.relowner, 'MEMBER'), row_security_active(c.oid)
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = $1 AND c.relname = $2`,
-		name.Schema, name.Table).Scan(&t.OID, &kind, &t.Partition, &children)
+		name.Schema, name.Table).Scan(&t.OID, &kind, &t.Partition, &children, &t.Owner, &t.OwnerMember, &t.RowSecurity)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return nil, replication.Configuration.Problem("no_table", "table %s does not exist in database %q; name it as schema.table with -table.include.list", name, conn.Config().Database)
+		return nil, replication.Configuration.Problem("no_table", "table %s does not exist in database %q; check -table.include.list or -inbox.table, which expect schema.table", name, conn.Config().Database)
 	case err != nil:
 		return nil, fmt.Errorf("look up table %s: %w", name, err)
 	case kind != "r" && kind != "p":
@@ -111,19 +102,21 @@ func ReadTable(ctx context.Context, conn *pgx.Conn, name replication.Name) (*Tab
 	return t, t.checkPrivileges(ctx, conn)
 }
 
-// checkPrivileges reports what this role lacks. It must see every row: one that a policy hides would be kept without a word.
+// checkPrivileges reports what this role lacks. Row-level security without a policy hides every row.
 func (t *Table) checkPrivileges(ctx context.Context, conn *pgx.Conn) error {
 	var granted, hidden bool
-	err := conn.QueryRow(ctx, `SELECT has_schema_privilege($1::text, 'USAGE') AND has_table_privilege($2::oid, 'SELECT') AND has_table_privilege($2::oid, 'DELETE'), row_security_active($2::oid)`,
+	err := conn.QueryRow(ctx, `SELECT has_schema_privilege($1::text, 'USAGE') AND has_table_privilege($2::oid, 'SELECT') AND has_table_privilege($2::oid, 'DELETE'),
+			row_security_active($2::oid) AND NOT EXISTS (SELECT FROM pg_catalog.pg_policy WHERE polrelid = $2::oid)`,
 		t.Schema, t.OID).Scan(&granted, &hidden)
 	user := replication.Quote(conn.Config().User)
 	switch {
 	case err != nil:
 		return fmt.Errorf("look up the privileges on %s: %w", t.Name, err)
 	case !granted:
-		return replication.Configuration.Problem("privilege", "this role may not prune %s; run: GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT, DELETE ON %s TO %s", t.Name, replication.Quote(t.Schema), user, t.SQL(), user)
+		return replication.Configuration.Problem("privilege", "permission denied to prune %s; run:\n\tGRANT USAGE ON SCHEMA %s TO %s;\n\tGRANT SELECT, DELETE ON %s TO %s;",
+			t.Name, replication.Quote(t.Schema), user, t.SQL(), user)
 	case hidden:
-		return replication.Configuration.Problem("privilege", "row-level security may hide rows of %s from this role; run: ALTER ROLE %s BYPASSRLS", t.Name, user)
+		return replication.Configuration.Problem("privilege", "row-level security hides all rows of %s from this role; run:\n\tALTER ROLE %s BYPASSRLS;", t.Name, user)
 	}
 	return nil
 }
@@ -159,7 +152,7 @@ func (t *Table) Leaves(ctx context.Context, conn *pgx.Conn) (map[uint32]proof.Le
 		return nil
 	}, leavesSQL, t.OID)
 	if err != nil {
-		return nil, fmt.Errorf("look up what holds the rows of %s: %w", t.Name, err)
+		return nil, fmt.Errorf("look up the partitions of %s: %w", t.Name, err)
 	}
 	return leaves, unlogged
 }
@@ -170,18 +163,30 @@ func checkLogged(name replication.Name, kind string) error {
 	case "rp":
 		return nil
 	case "fp":
-		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; take it out of the table first (ALTER TABLE … DETACH PARTITION)", name)
+		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
 	case "ru":
-		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; relay by other means what is in it, then run: ALTER TABLE %s SET LOGGED", name, name.SQL())
+		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; send them with outbox-relay -resend after you run:\n\tALTER TABLE %s SET LOGGED;", name, name.SQL())
 	}
 	return replication.Configuration.Problem("table_kind", "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
+}
+
+// LeafOIDs returns the relations that hold the table's rows, whether they are logged or not.
+func (t *Table) LeafOIDs(ctx context.Context, conn *pgx.Conn) (oids []uint32, err error) {
+	if !t.Partitioned {
+		return []uint32{t.OID}, nil
+	}
+	err = conn.QueryRow(ctx, `SELECT ARRAY(SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::oid::regclass) WHERE isleaf)`, t.OID).Scan(&oids)
+	if err != nil {
+		return nil, fmt.Errorf("look up the partitions of %s: %w", t.Name, err)
+	}
+	return oids, nil
 }
 
 // Pages is how many pages the largest of some tables has.
 func Pages(ctx context.Context, conn *pgx.Conn, tables []uint32) (pages int, err error) {
 	err = conn.QueryRow(ctx, `SELECT coalesce(max(pg_catalog.pg_relation_size(t::regclass)) / current_setting('block_size')::int8, 0) FROM unnest($1::oid[]) t`, tables).Scan(&pages)
 	if err != nil {
-		return 0, fmt.Errorf("ask for the size of tables: %w", err)
+		return 0, fmt.Errorf("read the table size: %w", err)
 	}
 	return pages, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
+	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -53,7 +54,7 @@ func Slots(ctx context.Context, conn *pgx.Conn, names []string) (map[string]*Slo
 			LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = s.active_pid AND a.backend_type = 'walsender' AND a.state = 'active' AND a.query ILIKE 'START_REPLICATION%'
 		WHERE s.slot_name = ANY ($1)`, names, stampVersion)
 	if err != nil {
-		return nil, fmt.Errorf("look up the readers of the replication slots: %w", err)
+		return nil, fmt.Errorf("look up the walsenders of the replication slots: %w", err)
 	}
 	return slots, nil
 }
@@ -67,7 +68,7 @@ func Stamp(ctx context.Context, conn *pgx.Conn, names []string) error {
 		_, err = conn.Exec(ctx, `SELECT pg_catalog.pg_stat_reset_replication_slot(slot_name) FROM pg_catalog.pg_stat_replication_slots WHERE stats_reset IS NULL AND slot_name = ANY ($1)`, names)
 	}
 	if err != nil {
-		return fmt.Errorf("stamp the replication slots: %w", err)
+		return fmt.Errorf("reset the statistics of the replication slots: %w", err)
 	}
 	return nil
 }
@@ -84,8 +85,8 @@ func (s *Slot) Sighting(server Server) proof.Sighting {
 // if there is none of the name.
 func (s *Slot) Check(name, publication, database string) error {
 	if s == nil {
-		return replication.Human.Problem("slot_missing", "replication slot %q does not exist: nothing proves which rows were relayed, so none is deleted. "+
-			"If it was dropped or lost in a failover, events may be missing: start the relay, whose message says what to do. If it has another name, give that with -slot.name", name)
+		return replication.Human.Problem("slot_missing", "replication slot %q does not exist: delivery cannot be proven, so no rows are deleted. "+
+			"If it was dropped or lost in a failover, events may be missing: follow the instructions in the relay's log. If it has another name, set -slot.name", name)
 	}
 	if reason, lost := s.Lost(); lost {
 		return replication.Human.Problem("slot_lost", "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
@@ -96,11 +97,11 @@ func (s *Slot) Check(name, publication, database string) error {
 	case err != nil:
 		return err
 	case s.Temporary:
-		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: it goes with its connection, and its progress with it; name a permanent one with -slot.name", name)
+		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set -slot.name to a permanent slot", name)
 	case s.ConfirmedFlushLSN == 0:
-		return replication.Transient.Problem("slot_unready", "replication slot %q is still being made", name)
+		return replication.Transient.Problem("slot_unready", "replication slot %q is still being created", name)
 	case !s.mayRead(publication):
-		return replication.Configuration.Problem("publication_shape", "replication slot %q is read with another publication than %q now; name that one with -publication.name", name, publication)
+		return replication.Configuration.Problem("publication_shape", "replication slot %q is not streaming publication %q; set -publication.name to the relay's publication", name, publication)
 	}
 	return nil
 }
@@ -125,13 +126,21 @@ func (s *Slot) mayRead(publication string) bool {
 // schemaVersion is the first server version whose publications can name schemas.
 const schemaVersion = 150000
 
-// Ground identifies what a publication publishes of the table: it changes when somebody changes that, or makes the publication anew,
+// Publication describes how a publication covers a table.
+type Publication struct {
+	Name   string
+	Ground string
+	shard  shard.Filter // zero if it publishes every row
+}
+
+// Publication looks one up. Its Ground identifies what it publishes of the table: it changes when somebody changes that, or makes the publication anew,
 // and when the table has another name or schema, even for a moment. It is made of the versions (xmin) of catalog rows: any change
 // writes a new one. VACUUM and ANALYZE change a table's row in place; other DDL (such as GRANT) does not, and passes for a move.
 //
 // A publication through which rows of the table may not have been sent is an error. What it is and what it sends are one
 // statement's answer, so that no other version can have sent less.
-func (t *Table) Ground(ctx context.Context, conn *pgx.Conn, server Server, publication string) (ground string, err error) {
+func (t *Table) Publication(ctx context.Context, conn *pgx.Conn, server Server, publication string) (p Publication, err error) {
+	p.Name = publication
 	schema := `NULL`
 	if server.Version >= schemaVersion {
 		schema = `(SELECT 's' || s.oid || '/' || s.xmin::text FROM pg_catalog.pg_publication_namespace s WHERE s.pnpubid = p.oid AND s.pnnspid = n.oid)`
@@ -142,73 +151,30 @@ func (t *Table) Ground(ctx context.Context, conn *pgx.Conn, server Server, publi
 			n.nspname = $3 AND c.relname = $4, p.oid IS NOT NULL,
 			coalesce(pg_catalog.pg_relation_is_publishable(c.oid) AND (r.oid IS NOT NULL OR NOT c.relispartition AND (p.puballtables OR `+schema+` IS NOT NULL)), false),
 			coalesce(p.pubinsert, false),
-			coalesce((SELECT string_agg(DISTINCT to_jsonb(v)->>'rowfilter', ' or ') FROM pg_catalog.pg_publication_tables v
+			coalesce((SELECT string_agg(DISTINCT coalesce(to_jsonb(v)->>'rowfilter', ''), ' or ') FROM pg_catalog.pg_publication_tables v
 				JOIN pg_catalog.pg_namespace s ON s.nspname = v.schemaname JOIN pg_catalog.pg_class t ON t.relnamespace = s.oid AND t.relname = v.tablename
 				WHERE v.pubname = $2 AND (t.oid = c.oid OR t.oid IN (SELECT relid FROM pg_catalog.pg_partition_tree(c.oid)))), '')
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 			LEFT JOIN pg_catalog.pg_publication p ON p.pubname = $2 LEFT JOIN pg_catalog.pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid
-		WHERE c.oid = $1`, t.OID, publication, t.Schema, t.Table).Scan(&ground, &same, &exists, &named, &inserts, &filter)
+		WHERE c.oid = $1`, t.OID, publication, t.Schema, t.Table).Scan(&p.Ground, &same, &exists, &named, &inserts, &filter)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows), err == nil && !same: // readers choose tables by name
-		return "", replication.Transient.Problem("changed", "table %s was dropped or renamed while it was looked at", t.Name)
+		return p, replication.Transient.Problem("changed", "table %s was dropped or renamed during the pass", t.Name)
 	case err != nil:
-		return "", fmt.Errorf("look up publication %q and %s: %w", publication, t.Name, err)
+		return p, fmt.Errorf("look up publication %q and %s: %w", publication, t.Name, err)
 	case !exists:
-		return "", replication.Configuration.Problem("no_publication", "publication %q does not exist; name the one that the relay reads with -publication.name", publication)
+		return p, replication.Configuration.Problem("no_publication", "publication %q does not exist; set -publication.name to the relay's publication", publication)
 	case !named: // a partition that is carried with its table may be sent under that one's name, which is not watched here
-		return "", replication.Configuration.Problem("publication_shape", "publication %q does not name %s, so nothing proves that its rows are relayed; name the relay's publication with -publication.name", publication, t.Name)
+		return p, replication.Configuration.Problem("publication_shape", "publication %q does not include %s, so delivery cannot be proven; set -publication.name to the relay's publication", publication, t.Name)
 	case !inserts:
-		return "", start.NoInserts(publication)
-	case filter != "":
-		return "", replication.Configuration.Problem("publication_shape", "publication %q hides rows of %s: it has the filter %s; rows that it hides are not relayed, and cannot be told from the others", publication, t.Name, filter)
+		return p, start.NoInserts(publication)
+	case filter == "":
+		return p, nil
 	}
-	return ground, nil
-}
-
-// Progress is where relays that poll keep how far they are (package polling).
-type Progress struct {
-	Table  replication.Name
-	Column string // of the outbox, with the position
-}
-
-// Polls returns the relays that poll the table now, by their names.
-func (p Progress) Polls(ctx context.Context, conn *pgx.Conn, t *Table) (relays []string, err error) {
-	var may *bool // nil if there is no such table
-	err = conn.QueryRow(ctx, `SELECT has_table_privilege(to_regclass($1), 'SELECT')`, p.Table.SQL()).Scan(&may)
-	switch {
-	case err == nil && may == nil:
-		return nil, nil
-	case err == nil && !*may:
-		return nil, replication.Configuration.Problem("privilege", "this role may not see how far relays are that poll %s; run: GRANT SELECT ON %s TO %s", t.Name, p.Table.SQL(), replication.Quote(conn.Config().User))
-	case err == nil:
-		err = conn.QueryRow(ctx, "SELECT coalesce(array_agg(name), '{}') FROM "+p.Table.SQL()+" WHERE outbox = $1::oid AND mode = 'polling'", t.OID).Scan(&relays)
+	var sharded bool
+	if p.shard, sharded = shard.ParseFilter(filter); !sharded {
+		return p, replication.Configuration.Problem("publication_shape",
+			"publication %q hides rows of %s with the row filter %s, so delivery cannot be proven; remove the filter", publication, t.Name, filter)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("look up who polls %s: %w", t.Name, err)
-	}
-	return relays, nil
-}
-
-// Delivered reports whether a relay that polls has delivered every row of transactions below a number, all of which have ended: what it has
-// not is behind its position, or in a gap of it. That says nothing of rows with numbers that come again, as after TRUNCATE … RESTART
-// IDENTITY, until the relay has taken notice.
-func (p Progress) Delivered(ctx context.Context, conn *pgx.Conn, t *Table, relay string, below proof.XID) (done bool, err error) {
-	column := replication.Quote(p.Column)
-	var sequence string
-	var may bool
-	err = conn.QueryRow(ctx, `SELECT s, has_sequence_privilege(s, 'SELECT') FROM pg_get_serial_sequence($1, $2) s`, t.SQL(), p.Column).Scan(&sequence, &may)
-	if err == nil && !may {
-		return false, replication.Configuration.Problem("privilege", "this role may not see which positions of %s are drawn; run: GRANT SELECT ON SEQUENCE %s TO %s", t.Name, sequence, replication.Quote(conn.Config().User))
-	}
-	if err != nil {
-		return false, fmt.Errorf("look for the sequence of %s: %w", t.Name, err)
-	}
-	err = conn.QueryRow(ctx, fmt.Sprintf(`SELECT NOT EXISTS (SELECT FROM %[1]s WHERE %[2]s > r.done AND %[3]s)
-			AND NOT EXISTS (SELECT FROM unnest(r.gap_lo, r.gap_hi) g(lo, hi) WHERE EXISTS (SELECT FROM %[1]s WHERE %[2]s BETWEEN g.lo AND g.hi AND %[3]s))
-			AND r.done <= coalesce(pg_sequence_last_value($3::text::regclass), 0)
-		FROM %[4]s r WHERE r.name = $1 AND r.outbox = $2::oid`, t.SQL(), column, below.Before(), p.Table.SQL()), relay, t.OID, sequence).Scan(&done)
-	if err != nil {
-		return false, fmt.Errorf("ask how far relay %q is in %s: %w", relay, t.Name, err)
-	}
-	return done, nil
+	return p, nil
 }

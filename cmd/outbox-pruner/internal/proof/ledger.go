@@ -3,6 +3,7 @@ package proof
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -119,7 +120,7 @@ func (l *Ledger) Begin(e *Evidence, fresh XID) (broken []string) {
 		if s == nil {
 			s = &Slot{}
 			l.Slots[name] = s
-		} else if seen.Continues(s.Last) && ground == s.Ground && !moved {
+		} else if seen.Continues(s.Last) && sameGround(ground, s.Ground) && !moved {
 			s.Last = seen
 			continue
 		} else {
@@ -132,6 +133,9 @@ func (l *Ledger) Begin(e *Evidence, fresh XID) (broken []string) {
 	}
 	return broken
 }
+
+// sameGround ignores spacing: the first release stored an extra blank for each absent part.
+func sameGround(a, b string) bool { return slices.Equal(strings.Fields(a), strings.Fields(b)) }
 
 // begin takes the leaves in. On the very first evidence every range begins now, so that none of them needs a limit.
 // It reports whether a leaf that was known may have had another name since: no range goes on over that, and what was
@@ -203,6 +207,14 @@ func (l *Ledger) EndedBefore(at time.Time) XID {
 	}
 	l.Marks = slices.Delete(l.Marks, 0, i)
 	return l.Marks[0].To
+}
+
+// Confirmed returns the transaction ID that all relays had passed at the newest mark, or 0.
+func (l *Ledger) Confirmed() XID {
+	if len(l.Marks) == 0 {
+		return 0
+	}
+	return l.Marks[len(l.Marks)-1].To
 }
 
 // Since returns when the newest range of a slot began. Every gap is before it.

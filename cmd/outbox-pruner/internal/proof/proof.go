@@ -62,17 +62,24 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Proven returns SQL that holds for rows of the table, or of its partitions, whose transaction the reader of every slot has
 // confirmed. It holds for none of a relation that has been rewritten since the last Begin.
 func (l *Ledger) Proven() string {
+	return l.ProvenSince(func(time.Time) string { return "true" })
+}
+
+// ProvenSince is Proven for rows that store their creation time; createdSince returns SQL that compares it.
+// A row that is older than its transaction's range got there by an UPDATE, so it stays unproven.
+func (l *Ledger) ProvenSince(createdSince func(time.Time) string) string {
 	all := []string{l.inLeaves()}
 	for _, name := range slices.Sorted(maps.Keys(l.Slots)) {
 		var confirmed []string
 		for _, r := range l.Slots[name].Ranges {
 			if from := l.reachable(r.From); from < r.To {
-				confirmed = append(confirmed, from.between(r.To))
+				confirmed = append(confirmed, from.between(r.To)+" AND "+createdSince(r.Since))
 			}
 		}
 		all = append(all, anyOf(confirmed))

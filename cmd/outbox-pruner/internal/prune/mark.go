@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -17,72 +19,77 @@ const (
 	pollMost  = 500 * time.Millisecond
 	// marksPer is how many marks a retention is divided by: rows go late by at most that part.
 	marksPer = 50
-	// longTransaction is how old a transaction must be to be worth a word: it keeps every row from since it began.
-	longTransaction = 10 * time.Minute
 	// slotLag is the reason of a mark that was not made because the slots did not get there in time. What was proven before stays proven.
 	slotLag = "slot_lag"
 )
 
 // mark brings the ledger up to now: everything committed before is proven when it returns nil. The order of its steps is the proof;
-// package proof says why.
+// package proof says why. Each step is a transaction, because PostgreSQL caches its statistics views until one ends.
 func (s *pass) mark(ctx context.Context) error {
 	if !s.cfg.DryRun {
-		if err := catalog.Stamp(ctx, s.conn, s.cfg.names()); err != nil {
+		stamp := func(ctx context.Context) error { return catalog.Stamp(ctx, s.conn, s.cfg.names()) }
+		if err := s.transact(ctx, stamp); err != nil {
 			return err
 		}
 	}
-	before, err := s.look(ctx)
+	before, err := query(ctx, s, s.look)
 	if err != nil {
 		return err
 	}
-	fresh, err := catalog.FreshXID(ctx, s.conn)
+	fresh, err := query(ctx, s, catalog.FreshXID)
 	if err != nil {
 		return err
 	}
-	s.tellBroken(s.ledger.Begin(before, fresh))
-	now, err := catalog.Now(ctx, s.conn)
+	s.reportBreaks(s.ledger.Begin(before, fresh))
+	now, err := query(ctx, s, catalog.Now)
 	if err != nil {
 		return err
 	}
 	s.now = now.At
-	if err := s.tellWriter(ctx); err != nil {
+	if err := s.transact(ctx, s.reportOldestWriter); err != nil {
 		return err
 	}
 	seen, err := s.await(ctx, now)
 	if err != nil {
 		return err
 	}
-	after, err := s.look(ctx)
+	after, err := query(ctx, s, s.look)
 	if err != nil {
 		return err
 	}
 	if !after.Same(before) {
-		return replication.Transient.Problem("changed", "publication or table %s changed while the slots were waited for", s.table.Name)
+		return replication.Transient.Problem("changed", "table %s or its publication changed during the pass", s.table.Name)
 	}
 	if broken := s.ledger.Finish(seen, now.Horizon, now.At, s.cfg.Retention/marksPer); broken != nil {
-		return replication.Transient.Problem("changed", "nothing proves that replication slot %s is still the one that was waited for", strings.Join(broken, ", "))
+		return replication.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))
 	}
 	return nil
 }
 
 // look takes in everything that a proof needs, each part refused where it proves nothing.
-func (s *pass) look(ctx context.Context) (*proof.Evidence, error) {
+func (s *pass) look(ctx context.Context, conn *pgx.Conn) (*proof.Evidence, error) {
 	server, seen, err := s.sight(ctx)
 	if err != nil {
 		return nil, err
 	}
 	e := &proof.Evidence{System: server.System, Table: s.table.OID, At: server.Now, Slots: seen, Grounds: map[string]string{}}
-	if e.Leaves, err = s.table.Leaves(ctx, s.conn); err != nil {
+	if e.Leaves, err = s.table.Leaves(ctx, conn); err != nil {
 		return nil, err
 	}
+	var publications []catalog.Publication
 	for _, relay := range s.cfg.Slots {
 		if e.Slots[relay.Name].Stamp == proof.Polls {
 			e.Grounds[relay.Name] = proof.Polls
-		} else if e.Grounds[relay.Name], err = s.table.Ground(ctx, s.conn, server, relay.Publication); err != nil {
+			continue
+		}
+		publication, err := s.table.Publication(ctx, conn, server, relay.Publication)
+		if err != nil {
 			return nil, err
 		}
+		e.Grounds[relay.Name] = publication.Ground
+		publications = append(publications, publication)
 	}
-	return e, nil
+	return e, s.table.CheckShards(publications)
 }
 
 // sight looks at the slots, and first at the server, as proof.Sighting asks for.
@@ -116,21 +123,25 @@ func (s *pass) sight(ctx context.Context) (server catalog.Server, seen map[strin
 // await waits until every slot has confirmed what was over at a moment, and returns how they looked then.
 func (s *pass) await(ctx context.Context, now catalog.Moment) (map[string]proof.Sighting, error) {
 	// The end of the WAL may lie behind the header of a page on which nothing was written yet, where no record ends. This writes one.
-	if _, err := catalog.FreshXID(ctx, s.conn); err != nil {
+	if _, err := query(ctx, s, catalog.FreshXID); err != nil {
 		return nil, err
 	}
 	began := time.Now()
 	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
-		_, seen, err := s.sight(ctx)
-		if err != nil {
-			return nil, err
-		}
-		late, err := s.late(ctx, seen, now)
+		var seen map[string]proof.Sighting
+		var late []string
+		err := s.transact(ctx, func(ctx context.Context) (err error) {
+			if _, seen, err = s.sight(ctx); err != nil {
+				return err
+			}
+			late, err = s.late(ctx, seen, now)
+			return err
+		})
 		if err != nil || late == nil {
 			return seen, err
 		}
 		if waited := time.Since(began); waited >= s.cfg.ConfirmTimeout {
-			return nil, replication.Transient.Problem(slotLag, "%s has not confirmed what was committed %s ago: the relay is down, far behind, or stuck. Rows that were proven before are deleted, later ones kept",
+			return nil, replication.Transient.Problem(slotLag, "%s has not confirmed what was committed %s ago: the relay is down, far behind, or stuck. Only rows with earlier proof of delivery are deleted",
 				strings.Join(late, ", "), waited.Round(time.Millisecond))
 		}
 		select {
@@ -155,21 +166,4 @@ func (s *pass) late(ctx context.Context, seen map[string]proof.Sighting, now cat
 		}
 	}
 	return late, nil
-}
-
-// tellBroken logs a loss of identity: rows from then stay.
-func (s *pass) tellBroken(broken []string) {
-	for _, slot := range broken {
-		s.log.Warn().Str("slot", slot).Stringer("table", s.table.Name).Msg("nothing proves that the slot and its publication are the ones seen before: " +
-			"they were made anew or changed, or the server crashed or failed over; rows committed between the last pass and now are kept, see -assume.relayed.before")
-	}
-}
-
-// tellWriter names a transaction that keeps rows from becoming old.
-func (s *pass) tellWriter(ctx context.Context) error {
-	who, err := catalog.LongWriter(ctx, s.conn, longTransaction)
-	if who != "" && s.once("writer "+who) {
-		s.log.Warn().Str("transaction", who).Msg("a transaction has been open for long, in whatever database: rows from since then are kept until it ends")
-	}
-	return err
 }

@@ -3,103 +3,170 @@ package prune
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// partition is one of a table that is partitioned by ranges of time. Its rows go with it.
-type partition struct {
-	replication.Name
-	leaves []uint32
-	over   bool // its range ended longer than the retention ago
+// PartitionAction is what happens to an expired partition.
+type PartitionAction string
+
+// The values of -partitions.
+const (
+	Keep   PartitionAction = "keep" // its rows are deleted individually
+	Drop   PartitionAction = "drop"
+	Detach PartitionAction = "detach"
+)
+
+// partitionEvent is a value of the metric label action.
+type partitionEvent string
+
+const (
+	created  partitionEvent = "made"
+	dropped  partitionEvent = "dropped"
+	detached partitionEvent = "detached"
+)
+
+func (a PartitionAction) event() partitionEvent {
+	if a == Detach {
+		return detached
+	}
+	return dropped
 }
 
-// partitionsSQL has those that have an end. Of times without a zone it is the one that comes last on earth.
-const partitionsSQL = `SELECT n.nspname::text, c.relname::text, ARRAY(SELECT relid::oid FROM pg_catalog.pg_partition_tree(c.oid) WHERE isleaf),
-		clock_timestamp() - $2::interval >= CASE a.atttypid WHEN 'timestamptz'::regtype THEN b.until::timestamptz ELSE (b.until::timestamp AT TIME ZONE 'UTC') + interval '12 hours' END,
-		pg_catalog.pg_has_role(c.relowner, 'USAGE')
-	FROM pg_catalog.pg_partitioned_table p
-	JOIN pg_catalog.pg_attribute a ON a.attrelid = p.partrelid AND a.attnum = p.partattrs[0] AND a.atttypid IN ('timestamptz'::regtype, 'timestamp'::regtype, 'date'::regtype)
-	JOIN pg_catalog.pg_inherits i ON i.inhparent = p.partrelid JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-	CROSS JOIN LATERAL substring(pg_catalog.pg_get_expr(c.relpartbound, c.oid) FROM $re$ TO \('([^']+)'\)$$re$) b(until)
-	WHERE p.partrelid = $1 AND p.partstrat = 'r' AND p.partnatts = 1 AND b.until IS NOT NULL ORDER BY c.relname`
-
-// readPartitions finds the partitions that go as a whole sooner or later, and refuses those that this role may not drop.
-func (s *pass) readPartitions(ctx context.Context) (parts []partition, err error) {
-	if !s.cfg.DropPartitions || !s.table.Partitioned {
+// preparePartitions creates the future partitions, and returns all that the pruner manages.
+func (s *pass) preparePartitions(ctx context.Context) ([]catalog.Partition, error) {
+	if !s.table.Partitioned || s.cfg.Partitions == Keep && s.cfg.Ahead == 0 {
 		return nil, nil
 	}
-	var part partition
-	var mine bool
-	var foreign []string
-	err = replication.EachRow(ctx, s.conn, []any{&part.Schema, &part.Table, &part.leaves, &part.over, &mine}, func() error {
-		parts = append(parts, part)
-		if !mine {
-			foreign = append(foreign, part.SQL())
-		}
-		return nil
-	}, partitionsSQL, s.table.OID, s.cfg.Retention)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("look up the partitions of %s: %w", s.table.Name, err)
-	case parts == nil:
-		return nil, replication.Configuration.Problem("partition", "table %s has no partitions by ranges of time, of which it could be told when they are over; leave -partitions.drop out", s.table.Name)
-	case foreign != nil:
-		// Nothing to paste: the owner may be an administrator, whose rights a program that cleans up must not have.
-		return nil, replication.Configuration.Problem("partition", "only their owner can drop %v; let an ordinary role own the partitions, and grant that role to %s", foreign, replication.Quote(s.conn.Config().User))
+	parts, err := query(ctx, s, func(ctx context.Context, conn *pgx.Conn) ([]catalog.Partition, error) {
+		return s.table.Partitions(ctx, conn, s.cfg.zone())
+	})
+	if err != nil {
+		return nil, err
 	}
+	if err := s.checkOwnership(parts); err != nil || s.cfg.DryRun {
+		return parts, err
+	}
+	s.createPartitions(ctx, parts)
 	return parts, nil
 }
 
-// prunePartitions drops partitions that are over and proven, and returns the leaves whose rows are to go one by one: those of partitions
-// without an end, and of old ones in which something must stay. The others wait for their partition.
+// checkOwnership suggests no GRANT statement, because the owner may be an administrator.
+func (s *pass) checkOwnership(parts []catalog.Partition) error {
+	ownsAll := !slices.ContainsFunc(parts, func(part catalog.Partition) bool { return !part.Owned })
+	if s.table.OwnerMember || ownsAll && s.cfg.Partitions == Drop && s.cfg.Ahead == 0 {
+		return nil
+	}
+	return replication.Configuration.Problem("partition", "cannot manage the partitions of %s without the privileges of its owner %s; "+
+		"let an ordinary role own the partitions and the table, and grant that role to %s",
+		s.table.Name, replication.Quote(s.table.Owner), replication.Quote(s.conn.Config().User))
+}
+
+// setOwnerRole is a statement that switches the transaction to the table's owner.
+func (s *pass) setOwnerRole() string {
+	return "SET LOCAL ROLE " + replication.Quote(s.table.Owner) + "; "
+}
+
+// westernmostOffset is how long after UTC a local time has passed in every time zone.
+const westernmostOffset = 12 * time.Hour
+
+// expired reports whether the partition's range ended before the cutoff.
+func (s *pass) expired(part catalog.Partition) bool {
+	end := part.To
+	if part.Naive && s.cfg.Zone == nil && s.target.ageBy != ByColumn {
+		end = end.Add(westernmostOffset)
+	}
+	return !end.After(s.cutoff())
+}
+
+// prunePartitions removes expired partitions, and returns the leaves whose rows are deleted individually:
+// those without an upper bound, and those that cannot be dropped because some row must stay.
 //
-// The application's writers queue behind a lock that is waited for. After one that was not to be had nothing more is tried: who holds
-// the table holds it for the next partition too, and the writers would stand still again.
-func (s *pass) prunePartitions(ctx context.Context, parts []partition) (leaves []uint32, err error) {
-	leaves = slices.Sorted(maps.Keys(s.ledger.Leaves))
+// The application's writers queue behind a lock request, so the first lock timeout ends all attempts of this pass.
+func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition) ([]uint32, error) {
+	leaves, err := query(ctx, s, s.table.LeafOIDs)
+	if err != nil || s.cfg.Partitions == Keep {
+		return leaves, err
+	}
 	for _, part := range parts {
-		if part.over && s.held == nil {
-			dropped, err := s.drop(ctx, part)
-			switch {
-			case isLocked(err):
-				s.held = replication.Transient.Problem("lock", "a transaction holds the table, pg_locks shows whose, so that old partitions stay: %w", err)
-			case err != nil:
+		if s.expired(part) && !isLocked(s.held) {
+			kept, err := s.removePartition(ctx, part)
+			if err != nil {
 				return nil, err
-			case !dropped:
-				s.log.Warn().Stringer("table", s.table.Name).Stringer("partition", part).Msg("the partition is old, and stays because it has rows of which nothing proves that they were relayed")
+			}
+			if kept && s.cfg.Partitions == Drop {
 				continue
-			default:
-				s.log.Info().Stringer("table", s.table.Name).Stringer("partition", part).Msg("partition dropped")
 			}
 		}
-		leaves = slices.DeleteFunc(leaves, func(leaf uint32) bool { return slices.Contains(part.leaves, leaf) })
+		leaves = slices.DeleteFunc(leaves, func(leaf uint32) bool { return slices.Contains(part.Leaves, leaf) })
 	}
 	return leaves, nil
 }
 
-// drop drops a partition unless it has a row that must stay. Its lock on the partition keeps rows from coming in while it looks; the
-// table itself is locked for the change of the catalog alone.
-func (s *pass) drop(ctx context.Context, part partition) (dropped bool, err error) {
-	name := part.SQL()
-	err = s.unhurried(ctx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "LOCK TABLE "+name+" IN SHARE ROW EXCLUSIVE MODE"); err != nil {
+// removePartition drops or detaches a partition. kept reports that it has a row that must stay.
+func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kept bool, err error) {
+	remove := "DROP TABLE " + part.SQL()
+	if s.cfg.Partitions == Detach {
+		remove = s.setOwnerRole() + "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
+	}
+	err = s.scan(ctx, func(ctx context.Context) error {
+		if kept, err = s.lockAndInspect(ctx, part); err != nil || kept {
 			return err
 		}
-		err := tx.QueryRow(ctx, fmt.Sprintf("SELECT NOT EXISTS (SELECT FROM %s WHERE NOT %s) AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = $1::text::regclass AND inhparent = $2)",
-			name, s.safe), name, s.table.OID).Scan(&dropped)
-		if err != nil || !dropped {
-			return err
-		}
-		_, err = tx.Exec(ctx, "DROP TABLE "+name)
+		_, err = s.conn.Exec(ctx, remove)
 		return err
 	})
-	if err != nil {
-		return false, fmt.Errorf("drop partition %s: %w", part, err)
+	switch {
+	case isLocked(err):
+		s.deferPartition(fmt.Errorf("%s partition %s: %w", s.cfg.Partitions, part, err))
+	case err != nil:
+		return false, fmt.Errorf("%s partition %s: %w", s.cfg.Partitions, part, err)
+	case kept:
+		s.log.Warn().Stringer("table", s.table.Name).Stringer("partition", part).
+			Msg("keeping expired partition: it has rows that are still needed or whose delivery is not proven")
+	default:
+		event := s.cfg.Partitions.event()
+		s.recordPartition(part, event).Msg("partition " + string(event))
 	}
-	return dropped, nil
+	return kept, nil
+}
+
+// lockAndInspect blocks writes to the partition, but not to the table, and reports whether it must stay.
+func (s *pass) lockAndInspect(ctx context.Context, part catalog.Partition) (keep bool, err error) {
+	lock := "SET LOCAL row_security = off; LOCK TABLE " + part.SQL() + " IN SHARE ROW EXCLUSIVE MODE"
+	if !part.Owned {
+		lock = s.setOwnerRole() + lock
+	}
+	if _, err := s.conn.Exec(ctx, lock); err != nil {
+		return false, err
+	}
+	removable := s.safe
+	if s.rowTime != nil { // which need not be the partition key
+		removable += " AND " + s.aged
+	}
+	err = s.conn.QueryRow(ctx, fmt.Sprintf(`SELECT EXISTS (SELECT FROM %s WHERE (%s) IS NOT TRUE)
+		OR NOT EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = $1::text::regclass AND inhparent = $2)`,
+		part.SQL(), removable), part.SQL(), s.table.OID).Scan(&keep)
+	return keep, err
+}
+
+// deferPartition leaves a failed partition change to the next pass.
+func (s *pass) deferPartition(err error) {
+	s.cfg.Metrics.failures.WithLabelValues("partition").Inc()
+	s.held = replication.Transient.Problem("partition", "%w", err)
+	if isLocked(err) {
+		s.held = replication.Transient.Problem("lock", "%w; a transaction holds the table locked, see pg_locks", err)
+	}
+}
+
+// recordPartition counts a partition change and begins its log entry.
+func (s *pass) recordPartition(part catalog.Partition, event partitionEvent) *zerolog.Event {
+	s.cfg.Metrics.partitions.WithLabelValues(s.table.String(), string(event)).Inc()
+	return s.log.Info().Stringer("table", s.table.Name).Stringer("partition", part).Time("from", part.From).Time("to", part.To)
 }

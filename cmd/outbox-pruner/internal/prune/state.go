@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -13,31 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
-
-// SetupSQL makes a role for the pruner of these tables, what it may, and the table of its state.
-func SetupSQL(role string, tables []replication.Name, state replication.Name) string {
-	var b strings.Builder
-	role = replication.Quote(role)
-	fmt.Fprintf(&b, `-- As a superuser, or the administrator of a managed service:
-CREATE ROLE %[1]s LOGIN PASSWORD 'change me';
-
--- Optional: to see who reads which slot.
-GRANT pg_read_all_stats TO %[1]s;
-
--- Optional, from PostgreSQL 15 on: to recognize a slot after restarts. Without it some more rows are kept.
-GRANT EXECUTE ON FUNCTION pg_catalog.pg_stat_reset_replication_slot(text) TO %[1]s;
-
--- The outbox:
-`, role)
-	for _, t := range tables {
-		fmt.Fprintf(&b, "GRANT USAGE ON SCHEMA %s TO %s;\nGRANT SELECT, DELETE ON %s TO %s;\n", replication.Quote(t.Schema), role, t.SQL(), role)
-	}
-	b.WriteString(`
--- What the pruner knows, in the same database:
-`)
-	fmt.Fprintf(&b, "%s;\n%s;\n", createState(state), grantState(role, state))
-	return b.String()
-}
 
 func createState(state replication.Name) string {
 	return "CREATE TABLE " + state.SQL() + " (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())"
@@ -48,21 +22,23 @@ func grantState(role string, state replication.Name) string {
 }
 
 // loadLedger reads what is known of the table; an empty ledger if nothing is.
-func (s *pass) loadLedger(ctx context.Context) (*proof.Ledger, error) {
-	state, l := s.cfg.State, &proof.Ledger{}
+func (s *pass) loadLedger(ctx context.Context) error {
+	s.ledger = &proof.Ledger{}
+	state := s.cfg.State.SQL()
 	var text []byte
-	err := s.conn.QueryRow(ctx, "SELECT state::text FROM "+state.SQL()+" WHERE name = $1", s.table.String()).Scan(&text)
+	err := s.conn.QueryRow(ctx, "SELECT state::text FROM "+state+" WHERE name = $1", s.table.String()).Scan(&text)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return l, nil
+		return nil
 	}
 	if err != nil {
-		return nil, s.stateError("read", err)
+		return s.stateError("read", err)
 	}
-	if err := json.Unmarshal(text, l); err != nil {
-		return nil, replication.Human.Problem("state", "the pruner's state of %s cannot be read: %w; without it the pruner starts anew, and keeps the rows that are there now "+
-			"(see -assume.relayed.before); run: DELETE FROM %s WHERE name = %s", s.table, err, state.SQL(), replication.Literal(s.table.String()))
+	if err := json.Unmarshal(text, s.ledger); err != nil {
+		return replication.Human.Problem("state", "the pruner's state for %s is invalid: %w; "+
+			"to start over, which keeps all existing rows (see -assume.relayed.before), run:\n\tDELETE FROM %s WHERE name = %s;",
+			s.table, err, state, replication.Literal(s.table.String()))
 	}
-	return l, nil
+	return nil
 }
 
 // saveLedger writes it. A dry run leaves no trace.
@@ -87,9 +63,9 @@ func (s *pass) stateError(do string, err error) error {
 	grant := grantState(replication.Quote(s.conn.Config().User), s.cfg.State)
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
-		return replication.Configuration.Problem("state", "%w; if it has another name, give that with -state.table, else run: %s; %s", err, createState(s.cfg.State), grant)
+		return replication.Configuration.Problem("state", "%w; set -state.table, or run:\n\t%s;\n\t%s;", err, createState(s.cfg.State), grant)
 	case hasCode(err, "42501"): // insufficient_privilege
-		return replication.Configuration.Problem("state", "%w; run: %s", err, grant)
+		return replication.Configuration.Problem("state", "%w; run:\n\t%s;", err, grant)
 	}
 	return err
 }

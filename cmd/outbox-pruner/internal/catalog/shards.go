@@ -1,0 +1,28 @@
+package catalog
+
+import (
+	"github.com/outbox-relay/outbox-relay/internal/shard"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// CheckShards rejects sharded publications that do not cover every row of the table between them.
+// One shard's slot proves nothing about the other shards' rows.
+func (t *Table) CheckShards(publications []Publication) error {
+	present := map[shard.Filter]bool{}
+	for _, p := range publications {
+		present[p.shard] = true
+	}
+	for _, p := range publications {
+		for index := range p.shard.Count {
+			sibling := p.shard
+			sibling.Index = index
+			if !present[sibling] {
+				return replication.Configuration.Problem("publication_shape",
+					"cannot prune %s: publication %q covers one of %d shards, and no configured publication covers shard %d; "+
+						"use the relays' -slot.name and -publication.name with -shard.count %d",
+					t.Name, p.Name, sibling.Count, index, sibling.Count)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package prune
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// prove brings the table's ledger up to date and finds out which rows go. If the slots are late, these are the ones that were proven
+// before.
+func (s *pass) prove(ctx context.Context) (late, err error) {
+	if err := s.transact(ctx, s.loadLedger); err != nil {
+		return nil, err
+	}
+	if late = s.mark(ctx); late != nil && replication.Reason(late) != slotLag {
+		return nil, late
+	}
+	if s.ledger.CheckDue() {
+		if err := s.scan(ctx, s.checkWraparound); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.transact(ctx, s.reportUnlistedSlots); err != nil {
+		return nil, err
+	}
+	s.buildConditions()
+	return late, s.transact(ctx, s.saveLedger)
+}
+
+// buildConditions derives the pass's SQL conditions from the ledger. A row that the relays have not
+// reached yet never counts as expired, so neither an old timestamp nor an assumption can delete it.
+func (s *pass) buildConditions() {
+	s.until = s.ledger.EndedBefore(s.cutoff())
+	s.aged, s.safe = s.until.Before(), s.ledger.Proven()
+	assumed := s.ledger.BegunBefore(s.cfg.AssumeBefore).Before()
+	if s.rowTime != nil {
+		s.until = s.ledger.Confirmed()
+		s.aged = s.rowTime.before(s.cutoff()) + " AND " + s.until.Before()
+		s.safe = s.ledger.ProvenSince(s.rowTime.since)
+		assumed = s.rowTime.before(s.cfg.AssumeBefore)
+	}
+	if !s.cfg.AssumeBefore.IsZero() {
+		s.safe = "(" + s.safe + " OR " + assumed + " AND " + s.ledger.Confirmed().Before() + ")"
+	}
+}
+
+// checkWraparound scans the table for rows so old that their transaction ID could be mistaken for a recent one.
+func (s *pass) checkWraparound(ctx context.Context) error {
+	var found bool
+	err := s.conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+s.table.SQL()+" WHERE "+proof.OutOfReach+")").Scan(&found)
+	if err != nil {
+		return fmt.Errorf("check %s for transaction ID wraparound: %w", s.table.Name, err)
+	}
+	if found {
+		return replication.Human.Problem("ancient", "cannot prune %s: it has rows older than 2^31 transactions, which wraparound makes look recent; "+
+			"if they were delivered, run:\n\tDELETE FROM %s WHERE %s;", s.table.Name, s.table.SQL(), proof.OutOfReach)
+	}
+	s.ledger.Checked = s.ledger.Newest
+	return nil
+}

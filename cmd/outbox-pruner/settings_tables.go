@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	_ "time/tzdata" // the container image has no time zone database
+
+	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
+)
+
+// ageAuto selects the timestamp column if one is configured.
+const ageAuto prune.AgeSource = "auto"
+
+func (s *settings) declareOutbox(g *options.Group) {
+	p := &s.prune
+	options.Parsed(g, &p.Tables, "table.include.list", "public.outbox",
+		"comma-separated outbox `tables`, as schema.table; the default applies only without inbox.table", parseNames)
+	g.Duration(&p.Retention, "retention", 168*time.Hour, "age at which a delivered row is deleted", options.AtLeast(time.Duration(0)))
+	g.String(&p.TimeColumn, "table.field.event.timestamp", "", "`column` with a row's creation time: timestamptz, timestamp or date")
+	g.String((*string)(&p.AgeBy), "retention.by", string(ageAuto),
+		"source of a row's age: column is table.field.event.timestamp, id a UUIDv7 key, observed the first pass that saw the row; "+
+			"auto is column if one is set, otherwise observed",
+		options.OneOf(string(ageAuto), string(prune.ByColumn), string(prune.ByID), string(prune.ByObserved)))
+	options.Parsed(g, &p.Zone, "time.zone", "UTC", "time `zone` of timestamp and date columns and of partition boundaries, such as Europe/Berlin", parseZone)
+}
+
+func (s *settings) declareInbox(g *options.Group) {
+	inbox := &s.prune.Inbox
+	options.Parsed(g, &inbox.Tables, "inbox.table", "", "comma-separated inbox `tables`, whose rows are deleted by age alone", parseNames)
+	g.String(&inbox.Column, "inbox.column", "processed_at", "timestamp `column` of the inbox tables", options.NotEmpty())
+	g.Duration(&inbox.Retention, "inbox.retention", 30*24*time.Hour,
+		"age at which an inbox row is deleted; keep it above the topic's retention", options.AtLeast(time.Duration(0)))
+}
+
+func (s *settings) declarePartitions(g *options.Group) {
+	g.String((*string)(&s.prune.Partitions), "partitions", string(prune.Keep),
+		"what to do with an expired partition: keep it and delete its rows, or drop or detach it, which requires the owner's privileges",
+		options.OneOf(string(prune.Keep), string(prune.Drop), string(prune.Detach)))
+	g.Bool(&s.dropPartitions, "partitions.drop", false, "same as -partitions drop")
+	g.Int(&s.prune.Ahead, "partitions.ahead", 0, "`number` of future partitions to maintain, sized and named like the newest one",
+		options.AtLeast(0), options.AtMost(366))
+}
+
+// completeTables drops the default outbox if an inbox is named: a consumer's database may have no outbox.
+func (s *settings) completeTables(set *options.Set) error {
+	p := &s.prune
+	if len(p.Inbox.Tables) > 0 && set.Source("table.include.list").Kind == options.Default {
+		p.Tables = nil
+	}
+	if len(p.Tables)+len(p.Inbox.Tables) == 0 {
+		return errors.New("table.include.list: is empty; name a table here or in inbox.table")
+	}
+	for _, table := range p.Inbox.Tables {
+		if slices.Contains(p.Tables, table) {
+			return fmt.Errorf("inbox.table: %s is also in table.include.list, and would be pruned without proof of delivery; list it only once", table)
+		}
+	}
+	return nil
+}
+
+func (s *settings) completeRetention() error {
+	switch p := &s.prune; {
+	case p.AgeBy == ageAuto && p.TimeColumn == "":
+		p.AgeBy = prune.ByObserved
+	case p.AgeBy == ageAuto:
+		p.AgeBy = prune.ByColumn
+	case p.AgeBy == prune.ByColumn && p.TimeColumn == "" && len(p.Tables) > 0:
+		return errors.New("retention.by: column requires table.field.event.timestamp")
+	}
+	return nil
+}
+
+func (s *settings) completePartitions(set *options.Set) error {
+	if set.Source("time.zone").Kind == options.Default {
+		s.prune.Zone = nil
+	}
+	if !s.dropPartitions {
+		return nil
+	}
+	if set.Source("partitions").Kind != options.Default && s.prune.Partitions != prune.Drop {
+		return fmt.Errorf("partitions.drop: conflicts with -partitions %s; remove one of them", s.prune.Partitions)
+	}
+	s.prune.Partitions = prune.Drop
+	return nil
+}
+
+func parseZone(text string) (*time.Location, error) {
+	zone, err := time.LoadLocation(text)
+	if err != nil || text == "Local" {
+		return nil, errors.New("is not a time zone name such as Europe/Berlin")
+	}
+	return zone, nil
+}
