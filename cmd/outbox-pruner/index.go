@@ -1,20 +1,31 @@
 package main
 
 import (
+	"bytes"
 	_ "embed"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/prune"
 )
 
 //go:embed index.html
 var indexPage string
 
-// serveIndex lists the endpoints. Clients that request JSON are redirected to /status.
-func serveIndex(w http.ResponseWriter, r *http.Request) {
-	if strings.Contains(r.Header.Get("Accept"), "application/json") {
-		http.Redirect(w, r, "/status", http.StatusFound)
-		return
+// index lists the endpoints for browsers. Other clients get the status, which they used to be redirected to.
+func index(pruner *prune.Pruner) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.Header.Get("Accept"), "text/html") {
+			http.ServeContent(w, r, "index.html", time.Time{}, strings.NewReader(indexPage))
+			return
+		}
+		status, err := json.MarshalIndent(pruner.Status(), "", "  ")
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		http.ServeContent(w, r, "status.json", time.Time{}, bytes.NewReader(status))
 	}
-	http.ServeContent(w, r, "index.html", time.Time{}, strings.NewReader(indexPage))
 }

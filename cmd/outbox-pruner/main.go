@@ -56,7 +56,7 @@ func serve(ctx context.Context, p daemon.Process, set *options.Set, s *settings)
 		return finish(log, err)
 	}
 	s.web.Ready, s.web.Status, s.web.Log = pruner.Ready, func(*http.Request) any { return pruner.Status() }, log
-	s.web.FrontPage = http.HandlerFunc(serveIndex)
+	s.web.FrontPage = index(pruner)
 	server := web.New(s.web, reg)
 	if err := server.Listen(ctx); err != nil {
 		return daemon.Configuration(err)

@@ -55,7 +55,13 @@ func TestAnswers(t *testing.T) {
 		{"-slot.name ,", daemon.Config, []string{"name the relay's slot"}},
 		{"-table.include.list a.b.c", daemon.Config, []string{"is not a table's name"}},
 		{"-assume.relayed.before yesterday", daemon.Config, []string{"is not a time like"}},
-		{"-assume.relayed.before 2026-11-30T12:00:00Z", daemon.Config, []string{"give it with -once"}},
+		{"-assume.relayed.before 2999-11-30T12:00:00Z", daemon.Config, []string{"is in the future"}},
+		{"-partitions detach -partitions.drop", daemon.Config, []string{"conflicts with -partitions detach"}},
+		{"-retention.by column", daemon.Config, []string{"requires table.field.event.timestamp"}},
+		{"-time.zone Mars/Olympus", daemon.Config, []string{"is not a time zone"}},
+		{"-inbox.table outbox -table.include.list public.outbox", daemon.Config, []string{"without proof of delivery"}},
+		{"-print-sql -inbox.table inbox", daemon.OK, []string{`DELETE ON "public"."inbox"`}},
+		{"-print-metrics", daemon.OK, []string{"outbox_pruner_proof_breaks_total"}},
 		{"-batch.pages 0", daemon.Config, []string{"is less than 1"}},
 		{"-once -database.url postgres://nobody:geheim@127.0.0.1:1/x?sslmode=disable", daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help
 	}

@@ -9,25 +9,26 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// Polls is the stamp of a relay that polls. It has no slot: its row of progress, which nobody makes anew, takes the place.
+// Polls is the stamp of a relay that polls or uses -slot.recover. Its progress row takes the place of a slot.
 const Polls = "polls"
 
 // Sighting is what was seen of a slot at one moment.
 type Sighting struct {
-	System    string        `json:"system"`           // system identifier of the server
-	Timeline  string        `json:"timeline"`         // on which it writes
-	Flushed   pglogrepl.LSN `json:"flushed"`          // how far it had flushed before the slot was looked up
-	Restart   pglogrepl.LSN `json:"restart"`          // restart_lsn
-	Confirmed pglogrepl.LSN `json:"confirmed"`        // confirmed_flush_lsn
-	Stamp     string        `json:"stamp,omitempty"`  // stats_reset; empty if there is none, or none that can be trusted
-	Sender    string        `json:"sender,omitempty"` // the walsender's process and START_REPLICATION; empty if not seen
-	Synced    bool          `json:"synced,omitempty"` // copied from a primary by slot synchronization
+	System    string        `json:"system"`            // system identifier of the server
+	Timeline  string        `json:"timeline"`          // on which it writes
+	Flushed   pglogrepl.LSN `json:"flushed"`           // how far it had flushed before the slot was looked up
+	Restart   pglogrepl.LSN `json:"restart"`           // restart_lsn
+	Confirmed pglogrepl.LSN `json:"confirmed"`         // confirmed_flush_lsn
+	Stamp     string        `json:"stamp,omitempty"`   // stats_reset; empty if there is none, or none that can be trusted
+	Sender    string        `json:"sender,omitempty"`  // the walsender's process and START_REPLICATION; empty if not seen
+	Synced    bool          `json:"synced,omitempty"`  // copied from a primary by slot synchronization
+	Version   int64         `json:"version,omitempty"` // of the progress row; a recreated row starts again at 0
 }
 
 // Continues reports whether s shows the same slot as one that was seen under the same name before. False means that
 // nothing proves it, not that it is another.
 func (s Sighting) Continues(before Sighting) bool {
-	if s.System != before.System {
+	if s.System != before.System || s.Version < before.Version {
 		return false
 	}
 	return s.Stamp != "" && s.Stamp == before.Stamp ||

@@ -67,20 +67,34 @@ import (
 
 // Proven returns SQL that holds for rows of the table, or of its partitions, whose transaction the reader of every slot has
 // confirmed. It holds for none of a relation that has been rewritten since the last Begin.
-func (l *Ledger) Proven() string {
-	return l.ProvenSince(func(time.Time) string { return "true" })
+func (l *Ledger) Proven() string { return l.ProvenWith(RowEvidence{}) }
+
+// RowEvidence is what the columns of a row add to the ledger, as SQL conditions. Both parts are optional.
+type RowEvidence struct {
+	// CreatedSince compares the row's creation time. A row that is older than its transaction's
+	// range got there by an UPDATE, so it stays unproven.
+	CreatedSince func(time.Time) string
+	// Positioned holds, by relay, for rows above the position from which it has delivered without
+	// interruption. Unlike a range, that survives a major upgrade or a restore.
+	Positioned map[string]string
 }
 
-// ProvenSince is Proven for rows that store their creation time; createdSince returns SQL that compares it.
-// A row that is older than its transaction's range got there by an UPDATE, so it stays unproven.
-func (l *Ledger) ProvenSince(createdSince func(time.Time) string) string {
+// ProvenWith is Proven with additional evidence.
+func (l *Ledger) ProvenWith(row RowEvidence) string {
 	all := []string{l.inLeaves()}
 	for _, name := range slices.Sorted(maps.Keys(l.Slots)) {
 		var confirmed []string
 		for _, r := range l.Slots[name].Ranges {
 			if from := l.reachable(r.From); from < r.To {
-				confirmed = append(confirmed, from.between(r.To)+" AND "+createdSince(r.Since))
+				condition := from.between(r.To)
+				if row.CreatedSince != nil {
+					condition += " AND " + row.CreatedSince(r.Since)
+				}
+				confirmed = append(confirmed, condition)
 			}
+		}
+		if positioned, ok := row.Positioned[name]; ok {
+			confirmed = append(confirmed, positioned+" AND "+l.Confirmed().Before())
 		}
 		all = append(all, anyOf(confirmed))
 	}

@@ -84,7 +84,8 @@ func TestSlotMadeAnewDuringTheWait(t *testing.T) {
 	done := make(chan error, 1)
 	c := r.config()
 	go func() { done <- prune.New(c).Run(r.ctx()) }()
-	r.until(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pruner' AND query ~ 'to_regclass' AND state = 'idle')`)
+	r.until(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pruner' AND state = 'idle' AND query = 'commit'
+		AND clock_timestamp() - state_change > '300 ms')`)
 	r.dropSlot(r.slot)
 	r.insert(2)
 	r.createSlot(r.slot)

@@ -2,7 +2,7 @@ package prune
 
 import (
 	"context"
-	"slices"
+	"fmt"
 	"strings"
 	"time"
 
@@ -10,18 +10,19 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
-	// pollFirst is the pause between the first looks at a slot that has not confirmed yet; a relay does so within a second.
-	pollFirst = 20 * time.Millisecond
-	pollMost  = 500 * time.Millisecond
 	// marksPer is how many marks a retention is divided by: rows go late by at most that part.
 	marksPer = 50
 	// slotLag is the reason of a mark that was not made because the slots did not get there in time. What was proven before stays proven.
 	slotLag = "slot_lag"
 )
+
+// confirmPoll paces the checks of a relay that has not confirmed yet; it normally does within a second.
+var confirmPoll = backoff.Policy{Initial: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // mark brings the ledger up to now: everything committed before is proven when it returns nil. The order of its steps is the proof;
 // package proof says why. Each step is a transaction, because PostgreSQL caches its statistics views until one ends.
@@ -58,7 +59,7 @@ func (s *pass) mark(ctx context.Context) error {
 		return err
 	}
 	if !after.Same(before) {
-		return replication.Transient.Problem("changed", "table %s or its publication changed during the pass", s.table.Name)
+		return replication.Transient.Problem("changed", "table %s, its publication or the relay's starting position changed during the pass", s.table.Name)
 	}
 	if broken := s.ledger.Finish(seen, now.Horizon, now.At, s.cfg.Retention/marksPer); broken != nil {
 		return replication.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))
@@ -78,8 +79,11 @@ func (s *pass) look(ctx context.Context, conn *pgx.Conn) (*proof.Evidence, error
 	}
 	var publications []catalog.Publication
 	for _, relay := range s.cfg.Slots {
-		if e.Slots[relay.Name].Stamp == proof.Polls {
+		if row, ok := s.progress[relay.Name]; ok {
 			e.Grounds[relay.Name] = proof.Polls
+			if row.Start != nil { // it moves when the relay skips rows
+				e.Grounds[relay.Name] += fmt.Sprint(" from ", *row.Start)
+			}
 			continue
 		}
 		publication, err := s.table.Publication(ctx, conn, server, relay.Publication)
@@ -101,14 +105,14 @@ func (s *pass) sight(ctx context.Context) (server catalog.Server, seen map[strin
 	if err != nil {
 		return server, nil, err
 	}
-	polls, err := s.cfg.Progress.Polls(ctx, s.conn, s.table)
+	s.progress, err = s.cfg.Progress.Current(ctx, s.conn, s.table, s.cfg.names())
 	if err != nil {
 		return server, nil, err
 	}
 	seen = map[string]proof.Sighting{}
 	for _, relay := range s.cfg.Slots {
-		if slices.Contains(polls, relay.Name) {
-			seen[relay.Name] = proof.Sighting{System: server.System, Stamp: proof.Polls}
+		if row, ok := s.progress[relay.Name]; ok {
+			seen[relay.Name] = proof.Sighting{System: server.System, Stamp: proof.Polls, Version: row.Version}
 			continue
 		}
 		slot := slots[relay.Name]
@@ -127,7 +131,7 @@ func (s *pass) await(ctx context.Context, now catalog.Moment) (map[string]proof.
 		return nil, err
 	}
 	began := time.Now()
-	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
+	for attempt := 1; ; attempt++ {
 		var seen map[string]proof.Sighting
 		var late []string
 		err := s.transact(ctx, func(ctx context.Context) (err error) {
@@ -137,17 +141,18 @@ func (s *pass) await(ctx context.Context, now catalog.Moment) (map[string]proof.
 			late, err = s.late(ctx, seen, now)
 			return err
 		})
-		if err != nil || late == nil {
+		waited := time.Since(began)
+		timedOut := waited >= s.cfg.ConfirmTimeout
+		switch {
+		case replication.Reason(err) == catalog.ReasonUntrusted && !timedOut: // the relay may resolve it
+		case err != nil || late == nil:
 			return seen, err
+		case timedOut:
+			return nil, replication.Transient.Problem(slotLag, "%s has not confirmed what was committed %s ago: the relay is down, lagging or blocked. "+
+				"Only rows with earlier proof of delivery are deleted", strings.Join(late, ", "), waited.Round(time.Millisecond))
 		}
-		if waited := time.Since(began); waited >= s.cfg.ConfirmTimeout {
-			return nil, replication.Transient.Problem(slotLag, "%s has not confirmed what was committed %s ago: the relay is down, far behind, or stuck. Only rows with earlier proof of delivery are deleted",
-				strings.Join(late, ", "), waited.Round(time.Millisecond))
-		}
-		select {
-		case <-ctx.Done():
+		if confirmPoll.Wait(ctx, attempt) != nil {
 			return nil, ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

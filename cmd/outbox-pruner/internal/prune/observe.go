@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -94,6 +95,15 @@ func (s *pass) reportUnlistedSlots(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (s *pass) reportOldProgressTable() {
+	for _, row := range s.progress {
+		if !row.Migrated && s.once("migration") {
+			s.log.Warn().Str("remedy", progress.MigrationSQL(s.cfg.Progress.Table)).
+				Msg("the progress table has the old format: a row whose position was fetched in an earlier transaction may be deleted before it is sent")
+		}
+	}
 }
 
 // measure exports the table's statistics, and warns about updates, which the proof cannot see.

@@ -128,6 +128,9 @@ func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kep
 	case err != nil:
 		return false, fmt.Errorf("%s partition %s: %w", s.cfg.Partitions, part, err)
 	case kept:
+		if !s.once("partition " + part.String()) {
+			break
+		}
 		s.log.Warn().Stringer("table", s.table.Name).Stringer("partition", part).
 			Msg("keeping expired partition: it has rows that are still needed or whose delivery is not proven")
 	default:
@@ -146,7 +149,7 @@ func (s *pass) lockAndInspect(ctx context.Context, part catalog.Partition) (keep
 	if _, err := s.conn.Exec(ctx, lock); err != nil {
 		return false, err
 	}
-	removable := s.safe
+	removable := s.safe + " AND " + s.released
 	if s.rowTime != nil { // which need not be the partition key
 		removable += " AND " + s.aged
 	}

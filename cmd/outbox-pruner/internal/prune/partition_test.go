@@ -17,7 +17,7 @@ const partitionedDDL = `CREATE TABLE outbox (id bigint NOT NULL, created_at time
 		END LOOP;
 	END $$`
 
-func drop(c *prune.Config) { c.DropPartitions = true }
+func drop(c *prune.Config) { c.Partitions = prune.Drop }
 
 // wantPartitions compares those that are there, by how many days ago they were.
 func (r *rig) wantPartitions(want string) {

@@ -9,22 +9,25 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // pass is one pass over one table.
 type pass struct {
 	*Pruner
-	conn    *pgx.Conn
-	target  target
-	table   *catalog.Table
-	rowTime *rowTime      // nil if the age is observed
-	ledger  *proof.Ledger // nil for an inbox
-	began   time.Time
-	now     time.Time // the server's clock when it was looked at
+	conn     *pgx.Conn
+	target   target
+	table    *catalog.Table
+	rowTime  *rowTime                // nil if the age is observed
+	ledger   *proof.Ledger           // nil for an inbox
+	progress map[string]progress.Row // of the relays that keep theirs current
+	began    time.Time
+	now      time.Time // the server's clock when it was looked at
 
-	until proof.XID // only rows of transactions below it can be expired
-	aged  string    // SQL that holds for expired rows
-	safe  string    // SQL that holds for delivered rows
+	until    proof.XID // only rows of transactions below it can be expired
+	aged     string    // SQL that holds for expired rows
+	safe     string    // SQL that holds for delivered rows
+	released string    // SQL that holds for rows that no progress row still needs
 
 	deleted, unproven int64
 	held              error // why rows or partitions that should have gone are left to the next pass
@@ -32,7 +35,7 @@ type pass struct {
 
 // pass makes one pass over a table. Another pruner's pass in its place is a success.
 func (p *Pruner) pass(ctx context.Context, conn *pgx.Conn, t target) error {
-	s := &pass{Pruner: p, conn: conn, target: t, began: time.Now()}
+	s := &pass{Pruner: p, conn: conn, target: t, began: time.Now(), released: "true"}
 	if err := s.transact(ctx, s.describe); err != nil {
 		return err
 	}

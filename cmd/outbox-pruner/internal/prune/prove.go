@@ -25,6 +25,7 @@ func (s *pass) prove(ctx context.Context) (late, err error) {
 	if err := s.transact(ctx, s.reportUnlistedSlots); err != nil {
 		return nil, err
 	}
+	s.reportOldProgressTable()
 	s.buildConditions()
 	return late, s.transact(ctx, s.saveLedger)
 }
@@ -32,15 +33,20 @@ func (s *pass) prove(ctx context.Context) (late, err error) {
 // buildConditions derives the pass's SQL conditions from the ledger. A row that the relays have not
 // reached yet never counts as expired, so neither an old timestamp nor an assumption can delete it.
 func (s *pass) buildConditions() {
-	s.until = s.ledger.EndedBefore(s.cutoff())
-	s.aged, s.safe = s.until.Before(), s.ledger.Proven()
-	assumed := s.ledger.BegunBefore(s.cfg.AssumeBefore).Before()
-	if s.rowTime != nil {
-		s.until = s.ledger.Confirmed()
-		s.aged = s.rowTime.before(s.cutoff()) + " AND " + s.until.Before()
-		s.safe = s.ledger.ProvenSince(s.rowTime.since)
-		assumed = s.rowTime.before(s.cfg.AssumeBefore)
+	evidence := proof.RowEvidence{Positioned: map[string]string{}}
+	for relay := range s.progress {
+		store := s.cfg.Progress.Store(relay)
+		evidence.Positioned[relay] = store.Promised()
+		s.released += " AND " + store.Prunable()
 	}
+	s.until = s.ledger.EndedBefore(s.cutoff())
+	old, assumed := "true", s.ledger.BegunBefore(s.cfg.AssumeBefore).Before()
+	if s.rowTime != nil {
+		s.until, evidence.CreatedSince = s.ledger.Confirmed(), s.rowTime.since
+		old, assumed = s.rowTime.before(s.cutoff()), s.rowTime.before(s.cfg.AssumeBefore)
+	}
+	s.aged = old + " AND " + s.until.Before() + " AND " + s.released
+	s.safe = s.ledger.ProvenWith(evidence)
 	if !s.cfg.AssumeBefore.IsZero() {
 		s.safe = "(" + s.safe + " OR " + assumed + " AND " + s.ledger.Confirmed().Before() + ")"
 	}

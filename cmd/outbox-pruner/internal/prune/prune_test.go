@@ -99,7 +99,7 @@ func TestNamedPartition(t *testing.T) {
 	r := newRig(t, `CREATE TABLE outbox (id bigint PRIMARY KEY) PARTITION BY HASH (id); CREATE TABLE a PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 0); CREATE TABLE b PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)`)
 	r.createSlot(r.slot)
 	only := func(c *prune.Config) { c.Tables[0].Table = "a" }
-	r.refused(r.pass(only), replication.Configuration, "does not name public.a")
+	r.refused(r.pass(only), replication.Configuration, "does not include public.a")
 	r.exec(`ALTER PUBLICATION pub SET TABLE a`)
 	r.mustPass(only)
 	r.exec(`INSERT INTO outbox SELECT generate_series(1, 100)`)
@@ -185,11 +185,15 @@ func TestDryRun(t *testing.T) {
 	}
 }
 
+// oldProgressDDL is the progress table without its optional columns.
+const oldProgressDDL = `CREATE TABLE outbox_relay (name text, outbox regclass, mode text, done bigint, gap_lo bigint[], gap_hi bigint[],
+	fresh boolean DEFAULT false, owner text, version bigint DEFAULT 0, lease_until timestamptz DEFAULT '-infinity', filter_until pg_lsn)`
+
 // Where a relay polls there is no slot. A row goes when the relay's position is past it and no gap holds it.
 func TestPolledRows(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, `CREATE TABLE outbox (id bigint PRIMARY KEY, payload text, position bigint GENERATED ALWAYS AS IDENTITY)`)
-	r.exec(`CREATE TABLE outbox_relay (name text, outbox regclass, mode text, done bigint, gap_lo bigint[], gap_hi bigint[])`)
+	r.exec(oldProgressDDL)
 	r.exec(`INSERT INTO outbox_relay VALUES ($1, 'outbox', 'polling')`, r.slot)
 	r.insert(1)
 	for _, step := range []struct {
@@ -218,7 +222,7 @@ func TestPolledRows(t *testing.T) {
 func TestPolledRowsWithNumbersThatComeAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, `CREATE TABLE outbox (id bigint PRIMARY KEY, payload text, position bigint GENERATED ALWAYS AS IDENTITY)`)
-	r.exec(`CREATE TABLE outbox_relay (name text, outbox regclass, mode text, done bigint, gap_lo bigint[], gap_hi bigint[])`)
+	r.exec(oldProgressDDL)
 	r.insert(1, 2, 3)
 	r.exec(`INSERT INTO outbox_relay VALUES ($1, 'outbox', 'polling', 3)`, r.slot)
 	passes := func() {

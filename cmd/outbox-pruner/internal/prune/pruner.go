@@ -5,7 +5,6 @@ package prune
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -42,16 +42,18 @@ func New(cfg Config) *Pruner {
 	}
 }
 
-const (
-	backoffFirst = 500 * time.Millisecond
-	backoffMost  = 30 * time.Second
-)
+// jitter keeps many pruners from running in step.
+const jitter = 0.1
+
+var retry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 30 * time.Second, Jitter: jitter}
 
 // Run makes passes until ctx is done, or one if the configuration says so. It returns nil after a stop that was asked for and after one
 // good pass. A daemon that has made a good pass goes on whatever happens: as long as it cannot prove anything, it deletes nothing.
 func (p *Pruner) Run(ctx context.Context) error {
 	worked := false
-	for backoff := backoffFirst; ; {
+	interval := backoff.Policy{Initial: p.cfg.Interval, Max: p.cfg.Interval, Jitter: jitter}
+	for failures := 0; ; {
+		delay := interval.Delay(1)
 		err := p.round(ctx)
 		p.recordRound(err)
 		switch {
@@ -61,23 +63,18 @@ func (p *Pruner) Run(ctx context.Context) error {
 			return err
 		case err == nil:
 			p.lost.Recovered()
-			worked, backoff = true, backoffFirst
-			wait(ctx, p.cfg.Interval)
+			worked, failures = true, 0
 		default:
+			failures++
+			delay = retry.Delay(failures)
 			p.cfg.Metrics.failures.WithLabelValues(replication.Reason(err)).Inc()
-			p.lost.Failed(err, func(e *zerolog.Event) { e.Str("reason", replication.Reason(err)).Stringer("backoff", backoff) })
-			wait(ctx, backoff)
-			backoff = min(2*backoff, backoffMost)
+			p.lost.Failed(err, func(e *zerolog.Event) {
+				e.Str("reason", replication.Reason(err)).Stringer("backoff", delay.Round(time.Millisecond))
+			})
 		}
-	}
-}
-
-// wait pauses with jitter of a tenth, so that many pruners do not come in step.
-func wait(ctx context.Context, d time.Duration) {
-	d += rand.N(d/5+1) - d/10
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		if backoff.Sleep(ctx, delay) != nil {
+			return nil
+		}
 	}
 }
 

@@ -23,12 +23,12 @@ func TestRefused(t *testing.T) {
 		class     replication.Class
 		want      string
 	}{
-		{"no slot", `SELECT pg_drop_replication_slot('SLOT')`, nil, replication.Human, "does not exist: nothing proves which rows were relayed"},
+		{"no slot", `SELECT pg_drop_replication_slot('SLOT')`, nil, replication.Human, "does not exist: delivery cannot be proven"},
 		{"physical slot", `SELECT pg_create_physical_replication_slot('SLOT_two', true)`, second, replication.Configuration, "not logical"},
 		{"temporary slot", `SELECT pg_create_logical_replication_slot('SLOT_two', 'pgoutput', true)`, second, replication.Configuration, "temporary"},
 		{"slot of another plugin", `SELECT pg_create_logical_replication_slot('SLOT_two', 'test_decoding')`, second, replication.Configuration, "output plugin"},
 		{"no publication", `DROP PUBLICATION pub`, nil, replication.Configuration, "does not exist"},
-		{"publication without the table", `ALTER PUBLICATION pub DROP TABLE outbox`, nil, replication.Configuration, "does not name public.outbox"},
+		{"publication without the table", `ALTER PUBLICATION pub DROP TABLE outbox`, nil, replication.Configuration, "does not include public.outbox"},
 		{"publication without inserts", `ALTER PUBLICATION pub SET (publish = 'update')`, nil, replication.Configuration, "does not publish inserts"},
 		{"publication with a filter", `ALTER PUBLICATION pub SET TABLE outbox WHERE (id > 5)`, nil, replication.Configuration, "hides rows"},
 		{"children", `CREATE TABLE child () INHERITS (outbox)`, nil, replication.Configuration, "inherit"},
@@ -42,7 +42,11 @@ func TestRefused(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			r := started(t, pgtest.NewDB(t), tableDDL, young)
+			server := pgtest.Shared(t)
+			if strings.Contains(tt.sql, " WHERE ") { // row filters
+				server = pgtest.SharedSince(t, 15)
+			}
+			r := started(t, pgtest.CreateDB(t, server), tableDDL, young)
 			r.insert(1)
 			r.mustPass(young)
 			r.exec(strings.ReplaceAll(tt.sql, "SLOT", r.slot))
@@ -71,6 +75,7 @@ func TestLostSlot(t *testing.T) {
 	server := pgtest.New(t, pgserver.Config{Settings: map[string]string{"max_slot_wal_keep_size": "1MB", "min_wal_size": "32MB", "max_wal_size": "32MB"}})
 	r := started(t, pgtest.CreateDB(t, server), tableDDL)
 	r.insert(1)
+	r.senders.close()
 	for one[string](r, `SELECT wal_status FROM pg_replication_slots WHERE slot_name = $1`, r.slot) != "lost" {
 		r.exec(`SELECT pg_switch_wal()`)
 		r.exec(`CREATE TABLE IF NOT EXISTS filler (x int)`)
@@ -90,7 +95,7 @@ func TestAdvice(t *testing.T) {
 		{"no state", `DROP TABLE outbox_pruner`, "CREATE TABLE"},
 		{"no right to the state", `REVOKE ALL ON outbox_pruner FROM ROLE`, "GRANT"},
 		{"a state that is none", `INSERT INTO outbox_pruner VALUES ('public.outbox', '[]')`, "DELETE FROM"},
-		{"no right to the progress of polling", `CREATE TABLE outbox_relay (name text, outbox regclass, mode text)`, `GRANT SELECT ON "public"."outbox_relay"`},
+		{"no right to the progress of polling", oldProgressDDL, `GRANT SELECT ON "public"."outbox_relay"`},
 		{"no inserts published", `ALTER PUBLICATION pub SET (publish = 'delete')`, "ALTER PUBLICATION"},
 		{"unlogged", `DROP PUBLICATION pub; ALTER TABLE outbox SET UNLOGGED; CREATE PUBLICATION pub FOR ALL TABLES WITH (publish = 'insert')`, "SET LOGGED"},
 	}
@@ -108,7 +113,7 @@ func TestAdvice(t *testing.T) {
 			if err == nil {
 				t.Fatalf("the pass succeeded\n%s", r.log)
 			}
-			_, advice, _ := strings.Cut(err.Error(), "run: ")
+			_, advice, _ := strings.Cut(err.Error(), "run:")
 			if !strings.Contains(advice, tt.want) {
 				t.Fatalf("%v\nis to end with SQL that has %q", err, tt.want)
 			}

@@ -35,6 +35,8 @@ type rig struct {
 	conn *pgx.Conn
 	slot string
 	log  *buffer
+
+	senders walsenders // nil if slots are read by SQL
 }
 
 // buffer is a log that several goroutines may write to.
@@ -57,17 +59,18 @@ func (b *buffer) String() string {
 
 func newRig(t testing.TB, ddl string) *rig { return rigOn(t, pgtest.NewDB(t), ddl) }
 
-// rigOn skips what a pruner without stamps cannot do: the tests' reader comes and goes, and has no walsender by which its slot
-// could be known instead.
+// rigOn streams its slots on PostgreSQL 14, where a slot has no stamp to recognize it by.
 func rigOn(t testing.TB, db *pgtest.DB, ddl string) *rig {
 	t.Helper()
+	r := anyRig(t, db, ddl)
 	if db.Server.Major() < 15 {
-		t.Skip("PostgreSQL 14 has no stamps")
+		r.senders = walsenders{}
+		t.Cleanup(r.senders.close)
 	}
-	return anyRig(t, db, ddl)
+	return r
 }
 
-// anyRig is rigOn for any version.
+// anyRig always reads its slots by SQL.
 func anyRig(t testing.TB, db *pgtest.DB, ddl string) *rig {
 	t.Helper()
 	r := &rig{t: t, db: db, conn: db.Connect(t), slot: "prune_" + db.Name[5:], log: &buffer{}}
@@ -97,6 +100,7 @@ func (r *rig) ctx() context.Context {
 
 func (r *rig) exec(sql string, args ...any) {
 	r.t.Helper()
+	r.releaseSlots(sql)
 	if _, err := r.conn.Exec(r.ctx(), sql, args...); err != nil { // several statements go without arguments only
 		r.t.Fatalf("%s: %v", sql, err)
 	}
@@ -125,6 +129,10 @@ func (r *rig) dropSlot(name string) {
 // into the table, which it knows by its name.
 func (r *rig) relay(slot string, changes int) []int64 {
 	r.t.Helper()
+	if sender := r.senders[slot]; sender != nil {
+		r.confirmAll(sender)
+		return nil
+	}
 	var limit *int
 	if changes > 0 {
 		limit = &changes
@@ -209,11 +217,14 @@ func (r *rig) follow(slots ...string) (stop func()) {
 	if slots == nil {
 		slots = []string{r.slot}
 	}
+	for _, slot := range slots {
+		r.stream(slot)
+	}
 	ctx, cancel := context.WithCancel(r.ctx())
 	conn := r.db.Connect(r.t)
 	var done sync.WaitGroup
 	done.Go(func() {
-		reader := &rig{t: r.t, conn: conn}
+		reader := &rig{t: r.t, conn: conn, senders: r.senders}
 		for ctx.Err() == nil {
 			for _, s := range slots {
 				reader.relay(s, 0)
@@ -288,7 +299,7 @@ func (r *rig) refusedLate() {
 func (r *rig) role() (name string, change func(*prune.Config)) {
 	r.t.Helper()
 	name = "role_" + r.db.Name[5:]
-	r.exec(`CREATE ROLE ` + name + ` LOGIN; GRANT SELECT, DELETE ON outbox TO ` + name + `; GRANT SELECT, INSERT, UPDATE ON outbox_pruner TO ` + name)
+	r.exec(`CREATE ROLE ` + name + ` LOGIN IN ROLE pg_read_all_stats; GRANT SELECT, DELETE ON outbox TO ` + name + `; GRANT SELECT, INSERT, UPDATE ON outbox_pruner TO ` + name)
 	return name, func(c *prune.Config) { c.Connect = r.dial(name) }
 }
 

@@ -6,11 +6,10 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
-
-// progressEvery is how often a long walk logs its progress.
-const progressEvery = 10 * time.Second
 
 // walk deletes expired, delivered rows in physical order, which needs no index or key. Each step covers
 // the same pages of all leaves, because privileges on a table do not extend to its partitions by name.
@@ -25,7 +24,8 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		return err
 	}
 	defer s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = false, s.deleted, 0 })
-	logged := time.Now()
+	var progressLog loglimit.Limiter
+	progressLog.Allow(time.Now()) // a short walk logs no progress
 	for i, page := range starts {
 		remaining := s.deleted * int64(len(starts)-i) / int64(max(1, i))
 		s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = true, s.deleted, remaining })
@@ -35,8 +35,7 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		} else if err != nil {
 			return err
 		}
-		if time.Since(logged) >= progressEvery {
-			logged = time.Now()
+		if progressLog.Allow(time.Now()) {
 			s.log.Info().Stringer("table", s.table.Name).Int64("deleted", s.deleted).Int64("rest_estimate", remaining).
 				Int("percent", 100*i/len(starts)).Msg("pruning")
 		}
@@ -83,10 +82,8 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 			s.deleted += deleted
 			s.cfg.Metrics.observeBatch(s.table.String(), deleted, time.Since(began))
 			// At most half of the time is spent deleting, however slow the server is.
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, max(s.cfg.Pause, time.Since(began))) != nil {
 				return ctx.Err()
-			case <-time.After(max(s.cfg.Pause, time.Since(began))):
 			}
 		}
 		if s.cfg.BatchSize == 0 || deleted < int64(s.cfg.BatchSize) {
