@@ -1,9 +1,10 @@
 -- The outbox table, in the layout that Debezium's Outbox Event Router documents.
 -- Insert an event in the transaction that makes the change; the relay reads the
--- row from the write-ahead log, so it may be deleted at any time afterwards.
+-- row from the write-ahead log, so it may be deleted at any time afterwards,
+-- unless the relay uses -mode polling or -slot.recover.
 CREATE TABLE outbox (
     -- Identifies the event. Sent as the header "id", by which consumers
-    -- recognise a repeat.
+    -- detect duplicates.
     id            uuid         PRIMARY KEY,
     -- Kind of thing the event is about. Chooses the topic: outbox.event.<aggregatetype>.
     aggregatetype varchar(255) NOT NULL,

@@ -2,7 +2,7 @@
 -- data: a row here commits together with the effect of the event.
 --
 -- One row for each event that a consumer has handled. Delete old ones, but keep
--- them for longer than a repeat can be late: the topic's retention is safe, for
+-- them for longer than a duplicate can be late: the topic's retention is safe, for
 -- then no older record can be read again.
 CREATE TABLE inbox (
     -- Name of the consumer: several with effects of their own may share the table.
@@ -15,7 +15,7 @@ CREATE TABLE inbox (
 
 -- The newest event that a consumer has applied of each aggregate, by the number
 -- that the writer gave it. An event with a lower number is out of date. Keep the
--- rows: without its row, an aggregate takes any event for a newer one.
+-- rows: without its row, an aggregate accepts any event as newer.
 CREATE TABLE inbox_position (
     consumer      varchar(255) NOT NULL,
     aggregatetype varchar(255) NOT NULL,

@@ -1,14 +1,14 @@
--- The outbox table in one partition a day: old events go by DROP TABLE of a
+-- The outbox table in one partition a day: old events are removed by DROP TABLE of a
 -- partition, which leaves no dead rows and needs no vacuum.
 --
 -- The publication has to send the rows under the table's own name, not that of
--- the partition. The relay does so where it makes the publication itself:
+-- the partition. The relay does so when it creates the publication itself:
 --
 --   CREATE PUBLICATION outbox_relay FOR TABLE outbox
 --       WITH (publish = 'insert', publish_via_partition_root = true);
 CREATE TABLE outbox (
     -- Identifies the event. Sent as the header "id", by which consumers
-    -- recognise a repeat.
+    -- detect duplicates.
     id            uuid         NOT NULL,
     -- Kind of thing the event is about. Chooses the topic: outbox.event.<aggregatetype>.
     aggregatetype varchar(255) NOT NULL,
@@ -28,14 +28,14 @@ CREATE TABLE outbox (
     PRIMARY KEY (id, created_at)
 ) PARTITION BY RANGE (created_at);
 
--- Takes what no other partition takes, so that the application can still write
--- when nobody has made the partition of a day. It should be empty. Rows in it
--- keep the partition of their day from being made: delete them first, once they
+-- Holds rows that fit no other partition, so that the application can still write
+-- when a day's partition is missing. It should be empty. Rows in it
+-- keep the partition of their day from being created: delete them first, once they
 -- are relayed.
 CREATE TABLE outbox_default PARTITION OF outbox DEFAULT;
 
--- Today and the 13 days to come. Run this block again, weekly say, to make more: days
--- that have a partition are left alone.
+-- Today and the 13 days to come. To create more, use outbox-pruner
+-- -partitions.ahead, or run this block again: it skips existing partitions.
 DO $$
 DECLARE
     day date := (now() AT TIME ZONE 'UTC')::date;

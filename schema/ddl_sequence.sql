@@ -11,7 +11,7 @@ ALTER TABLE outbox ADD COLUMN sequence bigint;
 --       ON CONFLICT (aggregatetype, aggregateid) DO UPDATE SET last = s.last + 1 RETURNING last;
 --
 -- Keep the row for as long as consumers may know the aggregate: without it the
--- numbers begin again, and are taken for old ones.
+-- numbers restart, and consumers discard the events as outdated.
 CREATE TABLE outbox_sequence (
     aggregatetype varchar(255) NOT NULL,
     aggregateid   varchar(255) NOT NULL,

@@ -11,8 +11,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
-	"github.com/outbox-relay/outbox-relay/cmd/internal/shell"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/debezium"
+	"github.com/outbox-relay/outbox-relay/internal/shell"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 

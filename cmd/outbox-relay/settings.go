@@ -17,6 +17,8 @@ import (
 
 // settings are the values of all options, most of them in the configuration of who needs them.
 type settings struct {
+	set *options.Set // knows where each value came from
+
 	database postgres.Database
 	relay    relay.Config
 	polling  polling.Config
@@ -70,6 +72,7 @@ func declare() (*options.Set, *settings) {
 		Examples: examples,
 		Footer:   "Exit codes: 0 graceful shutdown, 1 transient error (restart), 2 invalid configuration, 3 manual intervention required, 4 shutdown with unconfirmed events (expect duplicates).",
 	})
+	s.set = set
 	s.database.Declare(set.Group("PostgreSQL"), "LOGIN and REPLICATION", "the outbox table")
 	s.declarePolling(set.Group("Source"))
 	s.declareSlot(set.Group("Slot and publication"))

@@ -16,15 +16,16 @@ type table struct {
 	schema, name string
 	partitioned  bool
 
-	mayRead  bool
-	column   string // type of the position's column, "" if there is none
-	notNull  bool
-	sequence string // that the INSERT draws it from, "" for none
-	mayLook  bool   // at the sequence
-	cache    int64  // numbers that a session takes at once
-	step     int64
-	last     int64 // number drawn last, 0 for none
-	indexed  bool
+	mayRead     bool
+	rowSecurity bool   // applies to this role
+	column      string // type of the position's column, "" if there is none
+	notNull     bool
+	sequence    string // that the INSERT draws it from, "" for none
+	mayLook     bool   // at the sequence
+	cache       int64  // numbers that a session takes at once
+	step        int64
+	last        int64 // number drawn last, 0 for none
+	indexed     bool
 
 	mode  string // of its row of progress, "" if there is none
 	done  int64
@@ -39,7 +40,7 @@ func (t *table) quoted() string { return pgx.Identifier{t.schema, t.name}.Saniti
 func (t *table) String() string { return t.schema + "." + t.name }
 
 const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = 'p',
-		has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
+		has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid),
 		coalesce(format_type(a.atttypid, NULL), ''), coalesce(a.attnotnull, false), coalesce(s.seqrelid::regclass::text, ''),
 		coalesce(s.looks, false), coalesce(s.seqcache, 0), coalesce(s.seqincrement, 0),
 		coalesce(CASE WHEN s.looks THEN pg_sequence_last_value(s.seqrelid::regclass) END, 0),
@@ -56,7 +57,8 @@ const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = '
 func (c *Config) find(ctx context.Context, conn *pgx.Conn) ([]*table, error) {
 	var found []*table
 	var t table
-	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.schema, &t.name, &t.partitioned, &t.mayRead, &t.column, &t.notNull, &t.sequence, &t.mayLook, &t.cache, &t.step, &t.last, &t.indexed}, func() error {
+	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.schema, &t.name, &t.partitioned, &t.mayRead, &t.rowSecurity,
+		&t.column, &t.notNull, &t.sequence, &t.mayLook, &t.cache, &t.step, &t.last, &t.indexed}, func() error {
 		if c.Tables.Match(t.schema, t.name) && t.String() != c.Progress.String() {
 			one := t
 			found = append(found, &one)
@@ -64,7 +66,7 @@ func (c *Config) find(ctx context.Context, conn *pgx.Conn) ([]*table, error) {
 		return nil
 	}, tablesSQL, c.Position)
 	if err != nil {
-		return nil, fmt.Errorf("look for the outbox tables: %w", err)
+		return nil, fmt.Errorf("look up the outbox tables: %w", err)
 	}
 	return found, nil
 }
@@ -80,17 +82,16 @@ func (c *Config) tablesOf(ctx context.Context, conn *pgx.Conn) ([]*table, error)
 		return nil, err
 	}
 	if len(tables) == 0 {
-		return nil, c.problem("no_table", fmt.Errorf("no table matches %s; outbox-relay -mode polling -print-ddl prints the SQL of one", c.Tables))
+		return nil, c.noTable(ctx, conn)
 	}
-	var errs []error
-	for _, t := range tables {
-		errs = append(errs, c.checkTable(t, conn.Config().User)...)
-	}
-	more, err := c.addProgress(ctx, conn, tables)
+	errs, err := c.addProgress(ctx, conn, tables)
 	if err != nil {
 		return nil, err
 	}
-	if errs = append(errs, more...); len(errs) > 0 {
+	for _, t := range tables {
+		errs = append(errs, c.checkTable(t, conn.Config().User)...)
+	}
+	if errors.Join(errs...) != nil {
 		return nil, c.problem("polling_setup", errors.Join(errs...))
 	}
 	return tables, nil
@@ -105,47 +106,13 @@ func (c *Config) problem(reason string, err error) error {
 func refuseStandby(ctx context.Context, conn *pgx.Conn) error {
 	var standby bool
 	if err := conn.QueryRow(ctx, `SELECT pg_is_in_recovery()`).Scan(&standby); err != nil {
-		return fmt.Errorf("ask whether the server is a standby: %w", err)
+		return fmt.Errorf("check whether the server is a standby: %w", err)
 	}
 	if standby {
-		return &replication.Problem{Class: replication.Transient, Reason: "standby", Err: errors.New("connected to a standby, where nobody can note what is relayed; " +
-			"add target_session_attrs=read-write to the connection string, or let the pooler lead to the primary")}
+		return &replication.Problem{Class: replication.Transient, Reason: "standby", Err: errors.New("connected to a standby, where progress cannot be recorded; " +
+			"add target_session_attrs=read-write to the connection string, or point the pooler at the primary")}
 	}
 	return nil
-}
-
-// checkTable reports what would lose events of a table or break their order.
-func (c *Config) checkTable(t *table, role string) []error {
-	column, by := replication.Quote(c.Position), "; outbox-relay -mode polling -print-ddl prints the whole set-up"
-	var errs []error
-	if !t.mayRead {
-		errs = append(errs, remedy(fmt.Errorf("role %s may not read %s", role, t), "GRANT USAGE ON SCHEMA "+replication.Quote(t.schema)+" TO "+replication.Quote(role),
-			"GRANT SELECT ON "+t.quoted()+" TO "+replication.Quote(role)))
-	}
-	switch {
-	case t.column == "":
-		return append(errs, fmt.Errorf("%s has no column %s that gives the order; name a key that the INSERT draws from a sequence by -table.field.position, or add the column%s", t, c.Position, by))
-	case t.column != "bigint" && t.column != "integer":
-		return append(errs, fmt.Errorf("column %s of %s is of type %s, which does not tell in which order transactions commit: only a number does that the INSERT itself draws from a sequence%s", c.Position, t, t.column, by))
-	case t.sequence == "":
-		return append(errs, fmt.Errorf("column %s of %s is not drawn by the INSERT from a sequence of its own: the application would choose it before, and late events would be missed%s", c.Position, t, by))
-	}
-	if t.cache > 1 {
-		errs = append(errs, remedy(fmt.Errorf("sequence %s gives each session %d numbers at a time, so events of a key would be sent out of order", t.sequence, t.cache), "ALTER SEQUENCE "+t.sequence+" CACHE 1"))
-	}
-	if t.step != 1 {
-		errs = append(errs, fmt.Errorf("sequence %s rises by %d, as where an application draws numbers in advance (Hibernate's pooled optimizer), so events would be missed or sent out of order; use a column of its own%s", t.sequence, t.step, by))
-	}
-	if !t.mayLook {
-		errs = append(errs, remedy(fmt.Errorf("role %s may not look at sequence %s", role, t.sequence), "GRANT SELECT ON SEQUENCE "+t.sequence+" TO "+replication.Quote(role)))
-	}
-	if !t.notNull {
-		errs = append(errs, remedy(fmt.Errorf("column %s of %s may be NULL, and such events would be missed", c.Position, t), "ALTER TABLE "+t.quoted()+" ALTER COLUMN "+column+" SET NOT NULL"))
-	}
-	if !t.indexed {
-		errs = append(errs, remedy(fmt.Errorf("%s has no valid index that begins with %s, so each look would read the whole table", t, c.Position), c.indexes(t)))
-	}
-	return errs
 }
 
 // indexes is the statement that makes the index.
@@ -162,44 +129,46 @@ func remedy(err error, sql ...string) error { return &replication.Remedy{Err: er
 // addProgress looks the rows of progress up, and reports what is wrong with them.
 func (c *Config) addProgress(ctx context.Context, conn *pgx.Conn, tables []*table) (wrong []error, _ error) {
 	var there, may bool
-	err := conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(has_table_privilege(oid, 'SELECT') AND has_table_privilege(oid, 'UPDATE')), false) FROM pg_catalog.pg_class WHERE oid = to_regclass($1)`, c.Progress.SQL()).Scan(&there, &may)
+	err := conn.QueryRow(ctx, `SELECT count(*) > 0,
+			coalesce(bool_and(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND has_table_privilege(c.oid, 'UPDATE')), false)
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+		WHERE n.nspname = $1 AND c.relname = $2`, c.Progress.Schema, c.Progress.Table).Scan(&there, &may)
 	role := replication.Quote(conn.Config().User)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("look for the progress table: %w", err)
+		return nil, fmt.Errorf("look up the progress table: %w", err)
 	case !there:
-		return append(wrong, fmt.Errorf("there is no table %s, which keeps how far the relay is; outbox-relay -mode polling -print-ddl prints its SQL", c.Progress)), nil
+		for _, t := range tables {
+			wrong = append(wrong, c.checkSetUp(t, conn.Config().User, false))
+		}
+		return wrong, nil
 	case !may:
-		return append(wrong, remedy(fmt.Errorf("role %s may not read and write %s", role, c.Progress), "GRANT SELECT, UPDATE ON "+c.Progress.SQL()+" TO "+role)), nil
+		return append(wrong, remedy(fmt.Errorf("role %s lacks SELECT or UPDATE on %s", role, c.Progress),
+			"GRANT USAGE ON SCHEMA "+replication.Quote(c.Progress.Schema)+" TO "+role, "GRANT SELECT, UPDATE ON "+c.Progress.SQL()+" TO "+role)), nil
 	}
 	var row table
+	var orphans []table
+	polledBefore := false
 	err = replication.EachRow(ctx, conn, []any{&row.oid, &row.name, &row.mode, &row.done, &row.fresh, &row.owner, &row.gaps}, func() error {
+		polledBefore = polledBefore || row.mode == string(Polls)
 		for _, t := range tables {
 			if t.oid == row.oid {
 				t.mode, t.done, t.gaps, t.fresh, t.owner = row.mode, row.done, row.gaps, row.fresh, row.owner
 				return nil
 			}
 		}
-		wrong = append(wrong, remedy(fmt.Errorf("%s was relayed by %s and is named by no option now, so its new events would not be sent: name it in table.include.list, or tell that it is given up", row.name, c.Name),
-			fmt.Sprintf("DELETE FROM %s WHERE name = %s AND outbox = %d", c.Progress.SQL(), replication.Literal(c.Name), row.oid)))
+		orphans = append(orphans, row)
 		return nil
 	}, `SELECT outbox::oid, outbox::text, mode, done, fresh, coalesce(owner, ''),
 		(SELECT coalesce(sum(hi - lo + 1), 0)::int8 FROM unnest(gap_lo, gap_hi) gap(lo, hi)) FROM `+c.Progress.SQL()+` WHERE name = $1`, c.Name)
 	if err != nil {
 		return nil, fmt.Errorf("read the progress: %w", err)
 	}
-	return append(wrong, c.checkProgress(tables)...), nil
-}
-
-// checkProgress reports tables without a progress row.
-func (c *Config) checkProgress(tables []*table) []error {
-	var errs []error
 	for _, t := range tables {
-		switch {
-		case t.column == "" || t.sequence == "": // told already
-		case t.mode == "":
-			errs = append(errs, fmt.Errorf("%s has no row for %s and relay %s; outbox-relay -mode polling -print-ddl prints the SQL that adds it in the right moment", c.Progress, t, c.Name))
-		}
+		wrong = append(wrong, c.checkSetUp(t, conn.Config().User, polledBefore))
 	}
-	return errs
+	for i := range orphans {
+		wrong = append(wrong, c.orphanedRow(ctx, conn, &orphans[i]))
+	}
+	return wrong, nil
 }

@@ -1,8 +1,10 @@
 
--- What the relay may do with it: read, and note how far it is.
-DO $$
+-- The relay reads the outbox and its sequence, and updates its progress.
+DO $setup$
 BEGIN
-    EXECUTE format('GRANT USAGE ON SCHEMA $schema TO $role; GRANT SELECT ON $outbox TO $role; GRANT SELECT ON SEQUENCE %s TO $role; GRANT SELECT, UPDATE ON $progress TO $role',
-        pg_get_serial_sequence($table, $attribute));
+    GRANT USAGE ON SCHEMA $schemas TO $role;
+    GRANT SELECT ON $outbox TO $role;
+    GRANT SELECT, UPDATE ON $progress TO $role;
+    EXECUTE format('GRANT SELECT ON SEQUENCE %s TO %I', pg_get_serial_sequence($table, $attribute), $grantee);
 END
-$$;
+$setup$;

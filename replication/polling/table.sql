@@ -1,9 +1,25 @@
 
--- The outbox, as Debezium's Outbox Event Router documents it. A table that is there stays as it is.
-CREATE TABLE IF NOT EXISTS $outbox (
-    id            uuid         PRIMARY KEY,
-    aggregatetype varchar(255) NOT NULL,
-    aggregateid   varchar(255) NOT NULL,
-    type          varchar(255) NOT NULL,
-    payload       jsonb
-);
+-- Create the outbox in the layout of Debezium's Outbox Event Router, unless it exists.
+DO $setup$
+DECLARE
+    similar_tables text;
+BEGIN
+    IF to_regclass($table) IS NOT NULL THEN
+        RETURN;
+    END IF;
+    SELECT string_agg(schema || '.' || name, ', ') INTO similar_tables FROM (
+        $discover
+    ) t WHERE $conflict;
+    IF similar_tables IS NOT NULL THEN
+        RAISE EXCEPTION 'table % does not exist, but the database has %', $table, similar_tables
+            USING HINT = 'Print this SQL again with -table.include.list set to the exact name of the table to use or create.';
+    END IF;
+    CREATE TABLE $outbox (
+        id            uuid         PRIMARY KEY,
+        aggregatetype varchar(255) NOT NULL,
+        aggregateid   varchar(255) NOT NULL,
+        type          varchar(255) NOT NULL,
+        payload       jsonb
+    );
+END
+$setup$;

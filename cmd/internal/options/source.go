@@ -98,6 +98,12 @@ type Assignment struct {
 	Lacks  error // why the text is not the value yet: it has a placeholder that nobody here can resolve
 }
 
+// ConfigFlags returns every file that a valid command line names with -config.
+func (s *Set) ConfigFlags(args []string) []string {
+	line, _ := s.splitArgs(args)
+	return configPaths(line)
+}
+
 // configPaths returns the files to read: those of the command line, or else those of the environment.
 func configPaths(sources ...[]Assignment) []string {
 	for _, as := range sources {

@@ -6,10 +6,9 @@ package check
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -27,6 +28,11 @@ type Config struct {
 	relay.Config // without a producer
 	Kafka        kafka.Config
 	Targets      router.Targets // topics that rows go to
+
+	// For suggestions.
+	RouterOptions router.Options
+	CommandLine   []Option
+	DefaultTables bool // table.include.list was not set
 }
 
 // patience bounds each side's questions, one dead address of several included.
@@ -40,7 +46,12 @@ func Run(ctx context.Context, c Config) Report {
 	c.Replication.Routable = c.Routable
 	database, cluster := notes{Config: &c, side: "postgresql."}, notes{Config: &c, side: "kafka."}
 	var both sync.WaitGroup
-	both.Go(func() { database.postgres(ctx) })
+	both.Go(func() {
+		database.postgres(ctx)
+		if database.connected {
+			database.advisories(ctx)
+		}
+	})
 	both.Go(func() { cluster.brokers(ctx) })
 	both.Wait()
 	cluster.schemas(ctx, database.records)
@@ -72,64 +83,11 @@ func (n *notes) schemas(ctx context.Context, records []router.Record) {
 	n.side = "schema.registry"
 	for _, v := range n.Registry.Check(ctx, n.Targets.Has, records) {
 		if v.Subject == "" {
-			n.judge("", v.Err, "%s answers and lets this user in", v.Registry)
+			n.judge("", v.Err, "%s is reachable and accepts the credentials", v.Registry)
 			continue
 		}
-		n.judge(".subject", v.Err, "%s takes what will be sent", v.Subject)
+		n.judge(".subject", v.Err, "%s accepts the schema", v.Subject)
 	}
-}
-
-// Report is what a check has found.
-type Report struct {
-	// ExitCode is that of a start: 0 if there is no error, 1 if trying again may help, 2 if the
-	// configuration of relay, server or cluster must change, 3 if a person must decide.
-	ExitCode int       `json:"exit_code"`
-	Checks   []Finding `json:"checks"` // in the order in which a start depends on them
-}
-
-// Level says how a finding matters.
-type Level string
-
-// The levels.
-const (
-	OK      Level = "ok"
-	Warning Level = "warning" // a start would succeed
-	Error   Level = "error"   // a start would fail, or send nothing
-)
-
-// Finding is the result of one check.
-type Finding struct {
-	Check   string `json:"check"` // postgresql.slot
-	Level   Level  `json:"level"`
-	Message string `json:"message"`
-	Repair  string `json:"repair,omitempty"` // SQL, a command or an option that mends it
-	Then    string `json:"then,omitempty"`   // what must follow, for instance a restart
-	Code    int    `json:"exit_code"`        // that a start would end with, or keep trying with (1); 0 unless an error
-}
-
-// Text writes one line for each finding.
-func (r *Report) Text(w io.Writer) error {
-	for _, f := range r.Checks {
-		line := fmt.Sprintf("%-7s  %-22s  %s", f.Level, f.Check, f.Message)
-		if f.Repair != "" {
-			line += "; repair: " + f.Repair
-		}
-		if f.Then != "" {
-			line += "; then " + f.Then
-		}
-		if _, err := fmt.Fprintln(w, line); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// JSON writes the report as one object.
-func (r *Report) JSON(w io.Writer) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false) // people read it
-	return e.Encode(r)
 }
 
 // notes collects the findings of one side.
@@ -139,16 +97,26 @@ type notes struct {
 	lenient bool   // a start does not stop at errors: they are warnings
 	found   []Finding
 	records []router.Record // with the schemas of the tables
+
+	connected bool // to PostgreSQL
+	state     source.State
+	facts     *start.Facts // nil unless replication was checked
 }
 
 func (n *notes) add(f Finding) {
 	f.Check = n.side + f.Check
+	if message, commands, ok := strings.Cut(f.Message, ":\n\t"); ok && f.Repair == "" && isCommand.MatchString(commands) {
+		f.Message, f.Repair = strings.TrimSuffix(message, "; run"), strings.ReplaceAll(commands, "\n\t", "\n")
+	}
 	f.Message = oneLine(f.Message)
 	if n.lenient && f.Level == Error {
 		f.Level, f.Code = Warning, 0
 	}
 	n.found = append(n.found, f)
 }
+
+// isCommand matches suggested commands at the end of an error, but not pgx's indented list of connection attempts.
+var isCommand = regexp.MustCompile(`^(outbox-relay |kafka-\S+\.sh |-[a-z]|[A-Z]{2,} ).*(\n\t.*)*$`)
 
 // oneLine joins the lines of a message: pgx tells every attempt, and some of them alike.
 func oneLine(text string) string {

@@ -25,7 +25,7 @@ func (n *notes) brokers(ctx context.Context) {
 		return
 	}
 	n.endpoints("brokers", s.Brokers, false)
-	n.judge("idempotent write", s.Identity, "this user may send idempotently")
+	n.judge("idempotent write", s.Identity, "the principal is authorized for idempotent writes")
 	n.targets(s)
 	for i := range s.Topics {
 		n.topic(&s.Topics[i])
@@ -67,7 +67,7 @@ func (n *notes) endpoints(check string, all []kafka.Endpoint, oneIsEnough bool) 
 		switch {
 		case e.Err == nil:
 		case oneIsEnough && relay.ExitCode(e.Err) == daemon.Restart:
-			n.warn(check, "", "%s: %v; one that answers is enough for a start", e.Addr, e.Err)
+			n.warn(check, "", "%s: %v; one reachable bootstrap server is enough", e.Addr, e.Err)
 		default:
 			n.fail(check, fmt.Errorf("%s: %w", e.Addr, e.Err))
 		}
@@ -101,7 +101,7 @@ func (n *notes) targets(s *kafka.Facts) {
 	}
 	looked := ""
 	if count > mostTopics {
-		looked = fmt.Sprintf(", of which %d were looked at", mostTopics)
+		looked = fmt.Sprintf(", of which %d were checked", mostTopics)
 	}
 	n.ok("topics", "topics named %s: %d%s; missing ones are %s", pattern, count, looked, creation)
 }
@@ -130,7 +130,7 @@ func (n *notes) topic(t *kafka.TopicFacts) {
 	}
 	n.durability(check, t)
 	if most := n.Kafka.MaxRequestSize; t.MaxBytes > 0 && t.MaxBytes < most {
-		n.warn(check, alter(t.Name, "max.message.bytes", most), "its max.message.bytes %d is less than -max.request.size %d: a record in between is refused by the broker, and stops the relay", t.MaxBytes, most)
+		n.warn(check, alter(t.Name, "max.message.bytes", most), "its max.message.bytes %d is less than -max.request.size %d: the broker rejects records between these sizes", t.MaxBytes, most)
 	}
 }
 
@@ -159,11 +159,11 @@ func (n *notes) durability(check string, t *kafka.TopicFacts) {
 	case least > t.InSync:
 		n.fail(check, fmt.Errorf("only %d replicas are in sync, and min.insync.replicas is %d: no record is accepted until brokers are back", t.InSync, least))
 	case t.Replicas == 1:
-		n.warn(check, "", "it has one replica: records go with its broker's disk")
+		n.warn(check, "", "it has one replica: records are lost if that broker's disk fails")
 	case least == t.Replicas:
 		n.warn(check, alter(t.Name, "min.insync.replicas", least-1), "min.insync.replicas is the number of replicas: no record is accepted while one broker is down")
 	case least == 1:
-		n.warn(check, alter(t.Name, "min.insync.replicas", 2), "min.insync.replicas is 1: an acknowledged record may be on one broker only, and go with it")
+		n.warn(check, alter(t.Name, "min.insync.replicas", 2), "min.insync.replicas is 1: an acknowledged record may exist on one broker only, and be lost with it")
 	}
 }
 

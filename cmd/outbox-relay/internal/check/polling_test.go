@@ -31,7 +31,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 	if f := worst(t, report, "postgresql.publication"); f.Level != check.Error {
 		t.Errorf("a missing publication is not told:\n%s", text(t, report))
 	}
-	r.db.Exec(t, "UPDATE outbox_relay SET mode = 'polling'")
+	r.db.Exec(t, "UPDATE outbox_relay SET mode = 'polling', fresh = false")
 	if report := r.run(t); len(find(report, "postgresql.publication")) != 0 {
 		t.Errorf("polling needs no publication:\n%s", text(t, report))
 	}

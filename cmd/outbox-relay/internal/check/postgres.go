@@ -9,27 +9,39 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/source"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // postgres checks what the mode needs that a start would begin in, which is the one that the
 // progress table names, and what the mode needs that is asked for.
 func (n *notes) postgres(ctx context.Context) {
-	mode, _, err := n.ModeNow(ctx)
+	var err error
+	n.state, err = n.Inspect(ctx)
+	mode, action := n.state.Current(), source.Decide(n.state)
 	if mode == polling.Polls || n.Mode == polling.Polls {
 		n.polling(ctx)
 	}
 	if mode != n.Mode {
-		n.ok("mode", "a start goes on with -mode %s, and then changes to %s", mode, n.Mode)
+		n.ok("mode", "the relay would start in %s mode, and then switch to %s", mode, n.Mode)
 	}
-	if mode == polling.Polls { // until it can stream
+	if action == source.Recover {
+		n.warn("mode", "", "the slot is missing or lost; the relay would attempt a recovery from the table")
+	}
+	if action == source.SwitchToReplication || action == source.Recover { // it polls until it can stream
 		n.Replication = n.AfterPolling()
 		n.lenient = true
 	}
 	if mode == polling.Streams || n.Mode == polling.Streams {
 		n.replication(ctx)
+	}
+	n.lenient = false
+	if n.connected {
+		n.failover(ctx)
 	}
 	if err != nil && first(n.found) == 0 { // else its cause has most likely been told
 		n.fail("mode", err)
@@ -43,12 +55,21 @@ func (n *notes) polling(ctx context.Context) {
 		n.fail("connection", err)
 		return
 	}
+	n.connected = true
 	n.ok("connection", "%s", n.Database)
 	if err != nil {
 		n.fail("polling", err)
 	}
 	for _, rel := range relations {
-		n.judge("table", n.Routable(rel), "%s has the columns that the options name, and a position that gives the order", rel)
+		plan, err := n.Bind(rel)
+		if err != nil {
+			n.fail("table", replication.Configuration.Problem("table_columns", "%w", err))
+			continue
+		}
+		n.ok("table", "%s has the columns that the options name, and a usable position column", rel)
+		if n.Mode == n.state.Current() { // otherwise the replication checks do this
+			n.routing(rel, plan)
+		}
 	}
 }
 
@@ -60,6 +81,7 @@ func (n *notes) replication(ctx context.Context) {
 		return
 	}
 	n.ok("connection", "%s, %s", n.Database, f.Encryption)
+	n.connected, n.facts = true, f
 	n.role(f)
 	steps, d := start.Plan(&n.Replication, f, &start.Memory{})
 	for _, about := range start.Subjects {
@@ -78,7 +100,7 @@ func (n *notes) replication(ctx context.Context) {
 		}
 	}
 	if d.Err == nil {
-		n.ok("start", "it would %s", plan(steps, d, n.Replication.Slot))
+		n.ok("start", "the relay would %s", plan(steps, d, n.Replication.Slot))
 	}
 	n.keeping(f)
 }
@@ -91,7 +113,7 @@ func plan(steps []start.Step, d start.Decision, slot string) string {
 	}
 	text := strings.Join(words, ", then ")
 	if d.Step == start.Wait {
-		text += fmt.Sprintf(" until %s (pid %d) lets go of slot %q", d.Holder.Application, d.Holder.PID, slot)
+		text += fmt.Sprintf(" until %s (pid %d) releases slot %q", d.Holder.Application, d.Holder.PID, slot)
 	}
 	return text
 }
@@ -99,7 +121,7 @@ func plan(steps []start.Step, d start.Decision, slot string) string {
 func (n *notes) role(f *start.Facts) {
 	switch r := &f.Role; {
 	case r.Super:
-		n.warn("role", "", "%s is a superuser, which is more than the relay needs: LOGIN and REPLICATION do", r.Name)
+		n.warn("role", "", "%s is a superuser; the relay needs only LOGIN and REPLICATION", r.Name)
 	case r.Replication:
 		n.ok("role", "%s has REPLICATION", r.Name)
 	case r.Group != "":
@@ -119,10 +141,16 @@ func (n *notes) asItMustBe(about string, f *start.Facts) {
 		n.ok(about, "PostgreSQL %s", f.Version)
 	case "standby":
 		if f.Standby {
-			n.warn(about, "", "the server is a standby, as target_session_attrs asks for: the slot there goes with it, and the primary knows nothing of it")
+			n.warn(about, "", "the server is a standby, as target_session_attrs requests; the slot exists only there, and is lost with it")
 		}
 	case "replication":
 		n.ok(about, "a replication connection can be opened; system %s; with it, %d of %d walsenders are in use", f.History.SystemID, f.Senders.Used, f.Senders.Most)
+	case "wal_level":
+		n.ok(about, "logical")
+	case "shards":
+		if n.Replication.Shard.Count > 1 {
+			n.shards(f)
+		}
 	case "publication":
 		n.publication(f)
 	case "table":
@@ -136,11 +164,12 @@ func (n *notes) publication(f *start.Facts) {
 	name := n.Replication.Publication
 	switch {
 	case f.Publication == nil:
-		n.ok("publication", "%q does not exist; a start makes it: %s", name, start.PublicationSQL(&n.Replication, f))
+		n.ok("publication", "%q does not exist; the relay would create it: %s", name, start.PublicationSQL(&n.Replication, f))
 	case f.Slot != nil && f.Publication.Age <= f.Slot.XminAge:
-		n.warn("publication", "", "%q was made or altered after %q last moved its view of the catalog. If it was dropped and made again while rows were written that the slot has yet to read, a start will end with code 3 at the first of them; a check cannot see those rows", name, n.Replication.Slot)
+		n.warn("publication", "", "%q was created or altered after the catalog snapshot of slot %q. "+
+			"If it was dropped and recreated while events were written, the relay will exit with code 3 at the first of them", name, n.Replication.Slot)
 	default:
-		n.ok("publication", "%q carries what it must", name)
+		n.ok("publication", "%q publishes the required changes", name)
 	}
 }
 
@@ -158,20 +187,34 @@ func (n *notes) tables(f *start.Facts) {
 		if err != nil {
 			continue // of a table whose rows of before may wait in the slot
 		}
-		n.records = append(n.records, made.Schemas())
-		if topic, err := made.Example(); err == nil && n.After == nil && strings.HasSuffix(topic, " ") { // a transform may change the topic
-			n.warn("table", `-route.topic.regex '(?<routedByValue>\S+)\s*'`, "%s: the column of -route.by.field has a fixed width, to which PostgreSQL fills values up with blanks, and Kafka refuses a topic such as %q; take text or varchar, or cut the blanks off", t, topic)
-		}
+		n.routing(t.Carried(), made)
 	}
+}
+
+// routing collects a table's schemas for the registry check, and warns about invalid topic names.
+func (n *notes) routing(rel *schema.Relation, plan *router.Plan) {
+	n.records = append(n.records, plan.Schemas())
+	if topic, err := plan.Example(); err == nil && n.After == nil && strings.HasSuffix(topic, " ") { // a transform may change the topic
+		n.warn("table", `-route.topic.regex '(?<routedByValue>\S+)\s*'`, "%s: the column of -route.by.field has a fixed width, so its values are padded "+
+			"with spaces, and Kafka rejects a topic such as %q; use text or varchar, or trim the spaces", rel, topic)
+	}
+}
+
+func (n *notes) shards(f *start.Facts) {
+	if idle := f.IdleShards(&n.Replication); len(idle) > 0 {
+		n.warn("shards", "", "no relay is reading %s, so the events of those shards are not delivered", strings.Join(idle, ", "))
+		return
+	}
+	n.ok("shards", "every other shard has an active relay")
 }
 
 func (n *notes) slot(f *start.Facts) {
 	name, s := n.Replication.Slot, f.Slot
 	switch {
 	case s == nil:
-		n.ok("slot", "%q does not exist; a start makes it (%d of %d slots are in use)", name, f.Slots.Used, f.Slots.Most)
+		n.ok("slot", "%q does not exist; the relay would create it (%d of %d slots are in use)", name, f.Slots.Used, f.Slots.Most)
 	case s.Active:
-		n.warn("slot", "", "%q is being read by %s (pid %d): a start would wait until it lets go", name, s.Holder, s.ActivePID)
+		n.warn("slot", "", "%q is being read by %s (pid %d): this relay would wait as a standby", name, s.Holder, s.ActivePID)
 	default:
 		n.ok("slot", "%q is confirmed to %s; the server keeps %d bytes of WAL for it", name, pglogrepl.LSN(s.ConfirmedFlushLSN), f.Retained())
 	}
@@ -183,12 +226,15 @@ const alterSystem = "ALTER SYSTEM SET "
 // that would wait for the relay, and so for Kafka.
 func (n *notes) keeping(f *start.Facts) {
 	if f.Settings["max_slot_wal_keep_size"] == "-1" {
-		n.warn("max_slot_wal_keep_size", alterSystem+"max_slot_wal_keep_size = '50GB'", "it has no limit: while Kafka is down the slot keeps WAL until the disk is full. Choose what the disk can spare: beyond it events are lost, so alert on outbox_relay_slot_retained_bytes earlier")
+		n.warn("max_slot_wal_keep_size", alterSystem+"max_slot_wal_keep_size = '50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
+			"Set a limit that fits the disk; the slot is invalidated beyond it, so alert on outbox_relay_slot_retained_bytes earlier")
 	}
 	if idle := f.Settings["idle_replication_slot_timeout"]; !slices.Contains([]string{"", "0"}, idle) { // only 18 has it
 		n.warn("idle_replication_slot_timeout", alterSystem+"idle_replication_slot_timeout = 0", "a relay that is stopped for longer than %s s loses its slot, and events with it", idle)
 	}
 	if f.SynchronousTrap(n.Replication.ApplicationName) {
 		n.warn("synchronous_standby_names", alterSystem+"synchronous_standby_names = 'NAMES OF THE STANDBYS'", "%q counts this relay as a standby: commits would wait for Kafka", f.Settings["synchronous_standby_names"])
+		return
 	}
+	n.ok("synchronous_standby_names", "no commit waits for this relay")
 }

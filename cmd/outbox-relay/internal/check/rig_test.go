@@ -73,6 +73,7 @@ func (r *rig) run(t *testing.T) check.Report {
 		t.Fatal(err)
 	}
 	r.config.Replication.Routable = r.config.Routable // for compare
+	r.config.RouterOptions = r.router
 	return check.Run(ctx, r.config)
 }
 

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/cmd/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/shell"
 )
 
 // A real shell hands each word on as it was, and runs nothing of it.
