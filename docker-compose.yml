@@ -13,6 +13,7 @@
 # change the number before the inner one under ports.
 #
 # It is a demonstration: one broker, demo passwords, no TLS. deploy/ has what is meant for production.
+# The SQL files run only on an empty volume; after an update, start over with docker compose down --volumes.
 # test/deploy runs the commands of this file outside containers.
 name: outbox-relay
 
@@ -27,6 +28,8 @@ services:
     volumes:
       - postgres-data:/var/lib/postgresql
       - ./deploy/compose/postgres.sql:/docker-entrypoint-initdb.d/10-outbox.sql:ro
+      - ./deploy/compose/recovery.sql:/docker-entrypoint-initdb.d/20-recovery.sql:ro
+      - ./deploy/compose/pruner.sql:/docker-entrypoint-initdb.d/30-pruner.sql:ro
     ports: ["127.0.0.1:5432:5432"]
     healthcheck:
       # Over TCP: the server that runs the SQL above listens on its socket only.
@@ -55,7 +58,7 @@ services:
       KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR: "1"
       KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: "1"
       KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: "0"
-      # Topics are made on purpose, by topics below and by the relay.
+      # Topics are created explicitly, by topics below and by the relay.
       KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
     volumes: ["kafka-data:/var/lib/kafka/data"]
     ports: ["127.0.0.1:9094:9094"]
@@ -85,10 +88,11 @@ services:
       - -database.url=postgres://outbox_relay@postgres:5432/shop?sslmode=disable
       - -database.password.file=/run/secrets/relay_password
       - -slot.name=outbox_relay
+      - -slot.recover
       - -publication.name=outbox_relay
       - -table.include.list=public.outbox
       - -bootstrap.servers=kafka:9092
-      # Kinds of events that nobody made a topic for.
+      # For aggregate types that have no topic yet.
       - -topic.creation.enable
       - -topic.creation.default.partitions=6
       - -topic.creation.default.replication.factor=1
@@ -101,7 +105,7 @@ services:
       topics: { condition: service_completed_successfully }
     # Codes 2 and 3 say that starting it again does not help; Docker can only count.
     restart: on-failure:5
-    # Longer than -shutdown.timeout, so that a stop leaves nothing to repeat.
+    # Longer than -shutdown.timeout, so that a shutdown causes no duplicates.
     stop_grace_period: 30s
     read_only: true
     cap_drop: [ALL]
@@ -122,7 +126,7 @@ services:
     secrets: [pruner_password]
     ports: ["127.0.0.1:9291:9291"]
     healthcheck:
-      # The relay's program can ask any of the two.
+      # The relay's binary can probe either service.
       test: ["CMD", "/usr/local/bin/outbox-relay", "-healthcheck", "-web.listen-address=:9291"]
       interval: 10s
       timeout: 6s

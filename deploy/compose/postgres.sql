@@ -20,27 +20,9 @@ CREATE ROLE shop LOGIN PASSWORD 'demo';
 GRANT SELECT, INSERT ON orders TO shop;
 GRANT INSERT ON outbox TO shop;
 
--- The relay reads the WAL and no table.
+-- The relay's role and publication. recovery.sql grants what -slot.recover needs.
 CREATE ROLE outbox_relay LOGIN REPLICATION PASSWORD 'demo';
 CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert');
 
--- The pruner deletes what is old and relayed: the SQL of outbox-pruner -print-sql.
-CREATE ROLE "outbox_pruner" LOGIN PASSWORD 'demo';
-
--- Optional: to see who reads which slot.
-GRANT pg_read_all_stats TO "outbox_pruner";
-
--- Optional, from PostgreSQL 15 on: to recognize a slot after restarts. Without it some more rows are kept.
-GRANT EXECUTE ON FUNCTION pg_catalog.pg_stat_reset_replication_slot(text) TO "outbox_pruner";
-
--- The outbox:
-GRANT USAGE ON SCHEMA "public" TO "outbox_pruner";
-GRANT SELECT, DELETE ON "public"."outbox" TO "outbox_pruner";
-
--- What the pruner knows, in the same database:
-CREATE TABLE "public"."outbox_pruner" (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now());
-GRANT USAGE ON SCHEMA "public" TO "outbox_pruner"; GRANT SELECT, INSERT, UPDATE ON "public"."outbox_pruner" TO "outbox_pruner";
-
--- Made before the first event, so that the slot misses none and the relay need not be asked to make one: a relay whose
--- slot is missing later stops and says so.
+-- Created before the first event, so that the relay does not need -slot.create.
 SELECT pg_create_logical_replication_slot('outbox_relay', 'pgoutput');

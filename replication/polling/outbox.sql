@@ -17,7 +17,7 @@ BEGIN
         RAISE EXCEPTION 'relay % already tracks % by a column other than %', $name, target, $attribute
             USING HINT = format('Pass the relay''s -table.field.position. To switch columns instead, stop the relay, '
                 'run the statement below and this script, then -resend the rows whose old position is above %s.'
-                E'\nDELETE FROM %s WHERE name = %L AND outbox = %s;',
+                || E'\nDELETE FROM %s WHERE name = %L AND outbox = %s;',
                 least(existing.done, existing.gap_lo[1] - 1), $store, $name, target::oid);
     END IF;
     IF EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND slot_name ~ ('^' || $name || '_[0-9]+_of_[0-9]+$')) THEN

@@ -40,8 +40,10 @@ func startStack(t *testing.T) *stack {
 		t.Fatal(err)
 	}
 	// As the image's entrypoint does.
-	succeed(t, "psql", "-q", "-v", "ON_ERROR_STOP=1", "--no-password", "--no-psqlrc", "-f", filepath.Join(root, postgres.source(t, "/docker-entrypoint-initdb.d/10-outbox.sql")),
-		s.postgres.DSN(postgres.Environment["POSTGRES_DB"]))
+	for _, script := range []string{"10-outbox.sql", "20-recovery.sql", "30-pruner.sql"} {
+		succeed(t, "psql", "-q", "-v", "ON_ERROR_STOP=1", "--no-password", "--no-psqlrc", "-f", filepath.Join(root, postgres.source(t, "/docker-entrypoint-initdb.d/"+script)),
+			s.postgres.DSN(postgres.Environment["POSTGRES_DB"]))
+	}
 	s.kafka = kafkatest.New(t, kafkaserver.Config{Brokers: 1})
 	jars, err := kafkaserver.Fetch(wait.Context(t, 5*time.Minute))
 	if err != nil {
@@ -200,5 +202,7 @@ func (s *stack) prune(t *testing.T, relayProgram string) {
 // TestComposePollingSQL: the set-up is what -print-ddl prints for this relay.
 func TestComposePollingSQL(t *testing.T) {
 	t.Parallel()
+	same(t, "deploy/compose/recovery.sql", succeed(t, proctest.Build(t, procs.RelayPackage), "-slot.recover", "-database.user", "outbox_relay", "-print-ddl"))
+	same(t, "deploy/compose/pruner.sql", strings.Replace(succeed(t, proctest.Build(t, prunerPackage), "-print-sql"), "'change me'", "'demo'", 1))
 	same(t, "deploy/compose/polling.sql", succeed(t, proctest.Build(t, procs.RelayPackage), "-mode", "polling", "-slot.name", "polling", "-database.user", "outbox_relay", "-print-ddl"))
 }

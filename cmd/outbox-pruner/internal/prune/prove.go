@@ -1,9 +1,11 @@
 package prune
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-pruner/internal/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -14,7 +16,12 @@ func (s *pass) prove(ctx context.Context) (late, err error) {
 	if err := s.transact(ctx, s.loadLedger); err != nil {
 		return nil, err
 	}
-	if late = s.mark(ctx); late != nil && replication.Reason(late) != slotLag {
+	late = s.mark(ctx)
+	if replication.Reason(late) == catalog.ReasonUntrusted {
+		// Delete nothing, but record a truncated table now, so that its new rows can be proven later.
+		return nil, cmp.Or(s.transact(ctx, s.saveLedger), late)
+	}
+	if late != nil && replication.Reason(late) != slotLag {
 		return nil, late
 	}
 	if s.ledger.CheckDue() {
