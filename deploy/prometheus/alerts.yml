@@ -241,3 +241,13 @@ groups:
           summary: Old rows of {{ $labels.table }} have no proof of delivery
           description: The pruner keeps them until an operator confirms that they were delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven
+
+      - alert: OutboxPrunerSlotUnnamed
+        expr: max by (table) (outbox_pruner_unnamed_slots) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A slot that the pruner does not wait for may stream {{ $labels.table }}
+          description: The slot is not listed in the pruner's -slot.name.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerslotunnamed

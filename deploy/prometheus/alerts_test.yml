@@ -358,6 +358,7 @@ tests:
       - { series: 'outbox_pruner_last_success_timestamp_seconds{table="public.fine"}', values: "0+60x400" }
       - { series: 'outbox_pruner_failures_total{reason="slot"}', values: "0+1x400" }
       - { series: 'outbox_pruner_failures_total{reason="lock"}', values: "0x10 2x390" }
+      - { series: 'outbox_pruner_unnamed_slots{table="public.outbox"}', values: "1x400" }
       - { series: 'outbox_pruner_unproven_rows{table="public.outbox"}', values: "7x400" }
       - { series: 'outbox_pruner_unproven_rows{table="public.fine"}', values: "7x60 0x340" }
     alert_rule_test:
@@ -388,3 +389,12 @@ tests:
               summary: Old rows of public.outbox have no proof of delivery
               description: The pruner keeps them until an operator confirms that they were delivered.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven
+      - { eval_time: 10m, alertname: OutboxPrunerSlotUnnamed }
+      - eval_time: 20m
+        alertname: OutboxPrunerSlotUnnamed
+        exp_alerts:
+          - exp_labels: { severity: warning, table: public.outbox }
+            exp_annotations:
+              summary: A slot that the pruner does not wait for may stream public.outbox
+              description: The slot is not listed in the pruner's -slot.name.
+              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerslotunnamed
