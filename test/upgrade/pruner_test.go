@@ -1,0 +1,65 @@
+package upgrade_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+func TestUpgradeKeepsShardsAndTheirProof(t *testing.T) {
+	t.Parallel()
+	d, old, next := newDeployment(t), released(t, release.First), current(t)
+	d.createPrunerState(t)
+	relays := d.startShards(t, old, 2)
+	d.pruner(t, old, "-once", "-shard.count=2").MustEnd(t, 0)
+	writers := d.startWriters(t)
+	for index, relay := range relays {
+		relay.Stop(t)
+		writers.awaitMore(t)
+		d.relay(t, next, shardArgs(index, 2)...).Streaming(t).AwaitReady(t)
+	}
+	writers.awaitMore(t)
+	writers.stop()
+	d.requireDeliveredOnce(t)
+	d.requirePruned(t, next, "-shard.count=2")
+}
+
+// Rows committed after the old pruner's last pass can only be deleted if the new pruner accepts the stored proof.
+func TestUpgradeKeepsPrunerProof(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, version release.Version) {
+		d, old, next := newDeployment(t), released(t, version), current(t)
+		d.createPrunerState(t)
+		relay := d.relay(t, old).Streaming(t)
+		for range 2 {
+			d.pruner(t, old, "-once", "-retention=1h").MustEnd(t, 0)
+			d.writeEvents(t)
+		}
+		d.stop(t, relay)
+		d.writeEvents(t)
+		d.relay(t, next).Streaming(t)
+		d.requireDeliveredOnce(t)
+		d.requirePruned(t, next)
+	})
+}
+
+func (d *deployment) requirePruned(t *testing.T, version programs, args ...string) {
+	t.Helper()
+	pruner := d.pruner(t, version, append(args, "-interval=1s")...)
+	d.awaitTrue(t, `NOT EXISTS (SELECT FROM outbox)`)
+	pruner.Stop(t)
+}
+
+func (d *deployment) pruner(t *testing.T, version programs, args ...string) *proctest.Relay {
+	t.Helper()
+	common := []string{"-database.url", d.DSN, "-slot.name", d.slot, "-retention=0s"}
+	return proctest.Launch(t, procs.Config{Path: version.pruner, Args: append(common, args...)})
+}
+
+// createPrunerState creates the state table as the releases' -print-sql did.
+func (d *deployment) createPrunerState(t *testing.T) {
+	t.Helper()
+	d.Exec(t, `CREATE TABLE outbox_pruner (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())`)
+}

@@ -1,0 +1,151 @@
+package upgrade_test
+
+import (
+	"fmt"
+	"go/importer"
+	"go/token"
+	"go/types"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+func TestReleasedGoAPI(t *testing.T) {
+	t.Parallel()
+	need.FullSuite(t, "a build of all packages")
+	checkSurface(t, "go-api",
+		func(version release.Version) []string { return exportedAPI(t, release.Source(t, version)) },
+		func([]string) []string { return append(exportedAPI(t, "../.."), supersededAPI(t)...) })
+}
+
+// supersededAPI returns the entries of the first release that conflict with the second, as far as docs/upgrading.md
+// lists them. Nothing that the second release has can be excused this way.
+func supersededAPI(t *testing.T) (entries []string) {
+	t.Helper()
+	var listed []string
+	_, section, _ := strings.Cut(readFile(t, "../../docs/upgrading.md"), "\n## Go API")
+	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*?) \\|").FindAllStringSubmatch(section, -1) {
+		for name := range strings.SplitSeq(row[2], ", ") {
+			listed = append(listed, row[1]+"."+strings.Trim(name, "`"))
+		}
+	}
+	recorded := func(version release.Version) []string {
+		return readEntries(t, filepath.Join("testdata", string(version), "go-api.txt"))
+	}
+	for _, entry := range missing(recorded(release.First), recorded(release.Second)) {
+		name, _, _ := strings.Cut(entry, ":")
+		if parent := name[:strings.LastIndex(name, ".")]; slices.Contains(listed, name) || slices.Contains(listed, parent) {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+// exportedAPI lists the exported Go API of a source tree. Each line is one fact that a program may depend on, in the
+// form "package.Name: description".
+func exportedAPI(t *testing.T, dir string) (entries []string) {
+	t.Helper()
+	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./offsets/...", "./replication/...", "./router/...", "./schema/...")
+	list.Dir, list.Stderr = dir, t.Output()
+	out, err := list.Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	exportFiles := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		if path, file, _ := strings.Cut(strings.TrimSpace(line), " "); !strings.Contains(path, "/internal/") {
+			exportFiles[path] = file
+		}
+	}
+	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(exportFiles[path]) })
+	for path := range exportFiles {
+		pkg, err := packages.Import(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range pkg.Scope().Names() {
+			if token.IsExported(name) {
+				entries = append(entries, describeObject(strings.TrimPrefix(path, modulePrefix)+"."+name, pkg.Scope().Lookup(name))...)
+			}
+		}
+	}
+	return entries
+}
+
+func describeObject(name string, object types.Object) []string {
+	switch object := object.(type) {
+	case *types.TypeName:
+		return describeType(name, object.Type())
+	case *types.Const:
+		return []string{fmt.Sprintf("%s: const %s = %s", name, typeText(object.Type()), object.Val())}
+	case *types.Var:
+		return []string{name + ": var " + typeText(object.Type())}
+	}
+	return []string{name + ": " + typeText(object.Type())}
+}
+
+func describeType(name string, t types.Type) (entries []string) {
+	switch underlying := t.Underlying().(type) {
+	case *types.Interface: // One entry, because an added method breaks every implementation.
+		var methods []string
+		for method := range underlying.Methods() {
+			methods = append(methods, method.Name()+" "+typeText(method.Type()))
+		}
+		return []string{name + ": interface{" + strings.Join(methods, "; ") + "}"}
+	case *types.Struct:
+		entries = append(entries, name+": struct")
+		if types.Comparable(t) {
+			entries = append(entries, name+": comparable")
+		}
+		entries = append(entries, describeFields(name, underlying)...)
+	default:
+		entries = append(entries, name+": type "+typeText(underlying))
+	}
+	for method := range types.NewMethodSet(types.NewPointer(t)).Methods() {
+		if method.Obj().Exported() {
+			entries = append(entries, name+"."+method.Obj().Name()+": "+typeText(method.Type()))
+		}
+	}
+	return entries
+}
+
+// describeFields includes promoted fields.
+func describeFields(name string, t *types.Struct) (entries []string) {
+	for field := range t.Fields() {
+		if field.Exported() {
+			entries = append(entries, name+"."+field.Name()+": field "+typeText(field.Type()))
+		}
+		if embedded, isStruct := field.Type().Underlying().(*types.Struct); isStruct && field.Embedded() {
+			entries = append(entries, describeFields(name, embedded)...)
+		}
+	}
+	return entries
+}
+
+// typeText omits parameter names, which callers cannot depend on.
+func typeText(t types.Type) string {
+	return types.TypeString(withoutParameterNames(t), (*types.Package).Name)
+}
+
+func withoutParameterNames(t types.Type) types.Type {
+	signature, isFunc := t.(*types.Signature)
+	if !isFunc {
+		return t
+	}
+	unnamed := func(tuple *types.Tuple) *types.Tuple {
+		var variables []*types.Var
+		for variable := range tuple.Variables() {
+			variables = append(variables, types.NewParam(token.NoPos, nil, "", withoutParameterNames(variable.Type())))
+		}
+		return types.NewTuple(variables...)
+	}
+	return types.NewSignatureType(nil, nil, nil, unnamed(signature.Params()), unnamed(signature.Results()), signature.Variadic())
+}

@@ -1,0 +1,57 @@
+package upgrade_test
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+var record = flag.Bool("record", false, "record the surface of each release from its own binaries and source")
+
+// checkSurface fails for each entry of testdata/RELEASE/NAME.txt that the current version lacks. With -record it first
+// rewrites those files from the releases, so the current code can never change what is expected of it.
+func checkSurface(t *testing.T, name string, ofRelease func(release.Version) []string, ofCurrent func(expected []string) []string) {
+	t.Helper()
+	var expected []string
+	for _, version := range release.All {
+		path := filepath.Join("testdata", string(version), name+".txt")
+		if *record {
+			writeEntries(t, path, ofRelease(version))
+		}
+		expected = append(expected, readEntries(t, path)...)
+	}
+	if len(expected) == 0 {
+		t.Fatalf("nothing is recorded for %s", name)
+	}
+	for _, entry := range missing(expected, ofCurrent(expected)) {
+		t.Errorf("a release had this, and users may depend on it: %s", entry)
+	}
+}
+
+func missing(expected, actual []string) []string {
+	return slices.DeleteFunc(sortedSet(expected), func(entry string) bool { return slices.Contains(actual, entry) })
+}
+
+func sortedSet(entries []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(entries)))
+}
+
+func readEntries(t *testing.T, path string) []string {
+	t.Helper()
+	return strings.FieldsFunc(readFile(t, path), func(r rune) bool { return r == '\n' })
+}
+
+func writeEntries(t *testing.T, path string, entries []string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(strings.Join(sortedSet(entries), "\n")+"\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
