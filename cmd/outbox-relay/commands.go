@@ -15,7 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/web"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
-	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/health"
 )
 
 // checking are the options of the look before a start.
@@ -31,7 +31,7 @@ func (c *checking) declare(g *options.Group) {
 
 // runCheck is -check.
 func (s *settings) runCheck(ctx context.Context, p daemon.Process) error {
-	config, err := s.complete(zerolog.Nop(), relay.NewMetrics(prometheus.NewRegistry(), s.relay.Replication.Slot))
+	config, err := s.complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), s.relay.Replication.Slot, s.maxTopics))
 	if err != nil {
 		return daemon.Configuration(err)
 	}

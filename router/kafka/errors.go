@@ -31,6 +31,7 @@ type RecordError struct {
 	Refusal
 	Message *Message
 	Hint    string // what the operator can do about it
+	Polled  bool   // set by the caller if Message.LSN is the position of a polled row
 
 	// from is the partition that refused the record; nil if none was asked. Nothing
 	// more is sent there before the dead letter is acknowledged: else a record that is
@@ -57,7 +58,13 @@ func (e *RecordError) Error() string {
 	if id := headerID(e.Message); id != "" {
 		fmt.Fprintf(&b, ", id %q", id)
 	}
-	fmt.Fprintf(&b, ", transaction at LSN %X/%X: %s: %s", e.Message.LSN>>32, uint32(e.Message.LSN), e.Reason, e.Detail)
+	switch {
+	case !e.Polled:
+		fmt.Fprintf(&b, ", transaction at LSN %X/%X", e.Message.LSN>>32, uint32(e.Message.LSN))
+	case e.Message.Row > 0: // a snapshot row has no position
+		fmt.Fprintf(&b, ", position %d", e.Message.LSN)
+	}
+	fmt.Fprintf(&b, ": %s: %s", e.Reason, e.Detail)
 	if e.Hint != "" {
 		b.WriteString("; " + e.Hint)
 	}

@@ -42,6 +42,7 @@ func (o Origin) position(at pglogrepl.LSN) string {
 
 // Rejected returns the fatal error for a record that Kafka will never accept.
 func (o Origin) Rejected(record *kafka.RecordError) error {
+	record.Polled = o.Polled
 	m := record.Message
 	advice := o.eventAdvice(Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
 	return Fatal(replication.Human.Problem("record", "%w%s", record, advice))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/pipeline"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -43,6 +44,10 @@ func TestPollingAdviceUsesPositions(t *testing.T) {
 	err := newFixture(t, polled, pipeline.Options{}).insertUnroutable(t, "7")
 	if text := fmt.Sprint(err); !strings.Contains(text, "position 551") || strings.Contains(text, "0/227") || strings.Contains(text, "slot") {
 		t.Fatalf("got %v, want a position, and no LSN or slot", err)
+	}
+	rejected := polled.Rejected(&kafka.RecordError{Message: &kafka.Message{LSN: 551, Row: 1}}).Error()
+	if !strings.Contains(rejected, "position 551") || strings.Contains(rejected, "0/227") {
+		t.Errorf("got %s, want a position and no LSN", rejected)
 	}
 	words := strings.Fields(skipAdvice(err))
 	place, err := pipeline.ParsePlace(strings.Trim(words[1], "'"))

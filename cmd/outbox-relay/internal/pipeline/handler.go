@@ -81,7 +81,7 @@ func (p *Pipeline) NewHandler(feed Feed, w *queue.Writer) *Handler {
 // Begin implements replication.Handler. A zero commit time marks snapshot rows.
 func (h *Handler) Begin(b replication.Begin) error {
 	h.transaction, h.row = b, 0
-	h.writer.Begin(queue.Transaction{Position: uint64(b.CommitLSN), Polled: h.feed.Polled, Committed: b.CommitTime, Age: b.Age})
+	h.writer.Begin(queue.Transaction{Position: uint64(b.CommitLSN), Committed: b.CommitTime, Age: b.Age})
 	return nil
 }
 

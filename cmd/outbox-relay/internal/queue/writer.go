@@ -10,7 +10,6 @@ import (
 // Transaction describes the source transaction of the records that follow.
 type Transaction struct {
 	Position  uint64        // identifies it to operators
-	Polled    bool          // Position is a row's position, not an LSN
 	Committed time.Time     // zero for the rows of a snapshot
 	Age       time.Duration // when it was read; 0 if unknown
 }

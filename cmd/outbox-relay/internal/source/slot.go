@@ -67,7 +67,7 @@ func UnusedSlotError(name string) error {
 // dropLostSlot makes room for a new slot. That is safe only while the table is polled.
 func (s *Settings) dropLostSlot(ctx context.Context) error {
 	return s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		const drop = `SELECT pg_catalog.pg_drop_replication_slot(slot_name)` + fromSlotSQL + ` AND NOT active AND ` + slotLostSQL
+		const drop = `SELECT pg_catalog.pg_drop_replication_slot(slot_name)` + fromSlotSQL + ` AND plugin = 'pgoutput' AND NOT active AND ` + slotLostSQL
 		if _, err := conn.Exec(ctx, drop, s.Replication.Slot); err != nil {
 			return fmt.Errorf("drop lost replication slot %q: %w", s.Replication.Slot, err)
 		}
