@@ -167,6 +167,7 @@ func TestPollingSetupDoesNotHideLostSlot(t *testing.T) {
 	rows := r.insert(t, "a", "b")
 	r.applyPollingDDL(t)
 	rows = append(rows, r.insert(t, "a")...)
+	r.launch(t, "-check").MustEnd(t, exitHuman)
 	for range 2 { // the first attempt must not change the verdict
 		r.launch(t).MustEnd(t, exitHuman, "-snapshot.mode when_needed")
 	}
