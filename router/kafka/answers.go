@@ -17,64 +17,92 @@ func (s *session) readMail(now time.Time) {
 	}
 	s.mailBuf = s.mail.take(s.mailBuf[:0])
 	for _, a := range s.mailBuf {
-		s.received(a, now)
+		for due := range a.inOrder {
+			s.received(due, now)
+		}
 	}
 	clear(s.mailBuf)
 }
 
-// received frees the broker and settles each batch of its request.
-func (s *session) received(a answer, now time.Time) {
-	n := a.node
-	n.busy = false
+// inOrder stores the answer and yields the broker's answers that are now due, oldest first. A write
+// error can arrive before the responses to earlier requests.
+func (a answer) inOrder(yield func(*answer) bool) {
+	a.request.answer = &a
+	for n := a.request.node; n.busy() && n.requests[0].answer != nil; {
+		due := n.requests[0].answer
+		n.requests = slices.Delete(n.requests, 0, 1)
+		if !yield(due) {
+			return
+		}
+	}
+}
+
+// outcomeOf extracts the result for one partition.
+func (a *answer) outcomeOf(p *partition) outcome {
 	if a.err != nil {
-		s.lost(n, a.err, now)
-		return
+		return outcome{err: a.err, wasStale: a.closedWhileIdle()}
 	}
-	n.attempts, n.notBefore = 0, now.Add(a.resp.ThrottleTime)
-	for _, p := range n.request.parts {
-		p.place = nowhere
-		s.settle(p, a.resp.GetBlock(p.topic.name, p.id), now)
+	if block := a.resp.GetBlock(p.topic.name, p.id); block != nil {
+		return outcome{block: block, version: a.resp.Version}
 	}
-	n.request.release()
+	return outcome{err: sarama.ErrIncompleteResponse}
 }
 
-// lost means that a request got no answer: its batches may be in the log or not.
-// All of them are sent again, as they are, before anything else.
-func (s *session) lost(n *node, err error, now time.Time) {
-	s.disconnect(n)
-	if n.rested && reasonOf(err) == "network" {
-		s.again(n, now)
-		return
+// closedWhileIdle reports whether the request failed because the peer had closed an idle connection.
+func (a *answer) closedWhileIdle() bool { return a.request.node.rested && reasonOf(a.err) == "network" }
+
+// received handles the answer to a broker's oldest request.
+func (s *session) received(a *answer, now time.Time) {
+	n := a.request.node
+	n.doubtAt = now.Add(patience)
+	switch {
+	case a.err == nil:
+		n.attempts, n.rested = 0, false
+		s.throttle(n, a.resp.ThrottleTime, now)
+	case n.conn == nil: // an earlier request on this connection has already failed
+	case a.closedWhileIdle():
+		s.disconnect(n)
+	default:
+		s.disconnect(n)
+		n.attempts++
+		n.notBefore = now.Add(s.cfg.backoff(n.attempts))
+		s.wantLed(n, now)
 	}
-	n.attempts++
-	n.notBefore = now.Add(s.cfg.backoff(n.attempts))
-	for _, p := range n.request.parts {
-		p.place = nowhere
-		s.failed(p, err, now)
+	for _, sent := range a.request.parts {
+		p := sent.partition
+		if failure := s.recordOutcome(p, a.outcomeOf(p), now); failure != nil {
+			s.settle(p, failure, now)
+		}
 	}
-	n.request.release()
-	s.wantLed(n, now)
 }
 
-// again repeats a request at once: the broker, or something on the way, had closed a
-// connection that was idle, which is no trouble.
-func (s *session) again(n *node, now time.Time) {
-	for _, p := range n.request.parts {
-		p.place, p.doubtful = nowhere, true
+// throttle obeys and reports the throttle time of a produce response.
+func (s *session) throttle(n *node, delay time.Duration, now time.Time) {
+	if n.throttled = delay > 0; !n.throttled {
+		return
+	}
+	n.notBefore = now.Add(delay)
+	s.state.ThrottledUntil = later(s.state.ThrottledUntil, n.notBefore)
+	s.counters.throttled.Add(int64(delay))
+	if s.throttleLog.Allow(now) {
+		s.log.Warn().Stringer("broker", n).Stringer("throttle_time", delay).Str("client_id", s.cfg.ClientID).
+			Msg("Kafka is throttling the relay because it exceeds a quota; raise the quota of this user or client.id")
+	}
+}
+
+// settle handles the failure of the partition's oldest batch. Nothing of the partition is in flight.
+func (s *session) settle(p *partition, failure *outcome, now time.Time) {
+	if failure.wasStale {
+		p.doubtful = true
 		s.schedule(p, now)
-	}
-	n.request.release()
-}
-
-// settle decides what the broker's answer means for the partition's batch.
-func (s *session) settle(p *partition, block *sarama.ProduceResponseBlock, now time.Time) {
-	if block == nil {
-		s.failed(p, sarama.ErrIncompleteResponse, now)
 		return
 	}
-	switch code := block.Err; classify(code) {
-	case accepted:
-		s.ack(p, now)
+	if failure.err != nil {
+		s.failed(p, failure.err, now)
+		return
+	}
+	block := failure.block
+	switch code := block.Err; classifyBatch(p, failure) {
 	case lostProducer:
 		s.failed(p, code, now)
 		s.renew(p, codeName(code))
@@ -115,10 +143,11 @@ func (s *session) ack(p *partition, now time.Time) {
 		s.doneBuf = append(s.doneBuf, m)
 	}
 	bytes := p.batch.bytes
-	p.batch, p.numbered = queue{}, false
+	p.retire(now)
 	p.attempts, p.retryAt = 0, time.Time{}
-	p.damaged, p.doubtful = 0, false
+	p.damaged = 0
 	p.topic.deniedSince = time.Time{}
+	s.proven[p.topic.name] = true
 	if p.searched -= len(s.doneBuf); p.searched <= 0 {
 		p.searched, p.maxCount = 0, 0
 	}
@@ -148,6 +177,9 @@ func (s *session) failed(p *partition, err error, now time.Time) {
 	at := where{topic: p.topic.name, partition: p.id}
 	if p.leader != nil {
 		at.broker = p.leader.String()
+	}
+	if (p.attempts > 1 || errors.Is(err, sarama.ErrRequestTimedOut)) && s.distrustMetadata(now) {
+		s.want(p.topic, now)
 	}
 	s.obs.Failed(p.topic.name)
 	s.trouble.raise(&p.failing, now, at, err)
@@ -183,9 +215,17 @@ func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 	p.topic.maxBatch = max(1, min(p.topic.maxBatch, p.batch.bytes/2))
 	s.log.Warn().Str("topic", p.topic.name).Int("bytes", p.batch.bytes).Int("batch.size", p.topic.maxBatch).
 		Msg("broker refused a batch as too large, sending smaller ones")
+	s.recut(p)
+	s.schedule(p, now)
+}
+
+// recut requeues a rejected batch and its followers, to be sent in smaller batches.
+func (s *session) recut(p *partition) {
+	if p.doubtful && len(p.followers) > 0 { // their sequence numbers may be taken
+		s.renew(p, refusedInDoubt)
+	}
 	p.uncut()
 	s.dropBehind(p)
-	s.schedule(p, now)
 }
 
 // searchRefused finds the records for which the broker refused the whole batch: it
@@ -203,8 +243,7 @@ func (s *session) searchRefused(p *partition, block *sarama.ProduceResponseBlock
 		p.searched = max(p.searched, p.batch.n)
 		p.maxCount = (p.batch.n + 1) / 2
 		p.renewed()
-		p.uncut()
-		s.dropBehind(p)
+		s.recut(p)
 	}
 	s.schedule(p, now)
 }

@@ -226,10 +226,11 @@ func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
 }
 
 // mayWrite reads the bits of the operations that this user may do: KIP-430, with
-// the numbers of AclOperation. The lowest number stands for none told.
+// the numbers of AclOperation. A broker that does not report them sends the lowest number or,
+// before Kafka 2.3, nothing.
 func mayWrite(m *sarama.TopicMetadata) error {
 	const write, untold = 1 << int(sarama.AclOperationWrite), -1 << 31
-	if ops := m.TopicAuthorizedOperations; ops == untold || ops&write != 0 {
+	if ops := m.TopicAuthorizedOperations; ops == untold || ops == 0 || ops&write != 0 {
 		return nil
 	}
 	return &ConfigError{Option: "right Write on topic " + m.Name, Err: errors.New("this user does not have it")}

@@ -120,6 +120,7 @@ type questions struct {
 	askedAt    time.Time // since when
 	silent     bool      // for so long that it counts as a failure
 	controller string    // its address
+	rotation   rotation
 
 	askAt       time.Time // no question before
 	askAttempts int       // that failed, in a row
@@ -141,6 +142,9 @@ func (s *session) ask(now time.Time) {
 		if n.listed {
 			q.brokers = append(q.brokers, n.addr)
 		}
+	}
+	if q.first == "" {
+		q.first = s.metadataBroker(now)
 	}
 	s.asking, s.askedAt, s.silent = true, now, false
 	s.idleAt = now.Add(idleCheck)
@@ -247,7 +251,7 @@ func (s *session) askCreation(t *topic) *question {
 
 // busy answers whether any request is in flight.
 func (s *session) busy() bool {
-	return slices.ContainsFunc(s.nodes, func(n *node) bool { return n.busy })
+	return slices.ContainsFunc(s.nodes, (*node).busy)
 }
 
 // listen notes that a question has gone unanswered for long, before the
@@ -290,7 +294,9 @@ func (s *session) askFailed(err error, now time.Time) {
 		s.fatal = config
 		return
 	}
-	s.askAttempts++
+	if s.askAttempts++; s.askAttempts > 1 {
+		s.distrustMetadata(now)
+	}
 	s.askAt = now.Add(s.cfg.backoff(s.askAttempts))
 	s.idleAt = s.askAt // keep asking, though nothing else may want it
 	s.trouble.raise(&s.askFailing, now, where{partition: -1}, err)

@@ -45,8 +45,7 @@ func classify(code sarama.KError) class {
 		sarama.ErrMessageSetSizeTooLarge:
 		return tooLarge
 	case sarama.ErrInvalidRecord, // for one: no key on a compacted topic
-		sarama.ErrInvalidTimestamp,
-		sarama.ErrPolicyViolation:
+		sarama.ErrInvalidTimestamp:
 		return recordRefused
 	case sarama.ErrInvalidMessage:
 		// CORRUPT_MESSAGE is a checksum that does not fit, and mends itself; but brokers
@@ -77,8 +76,36 @@ func classify(code sarama.KError) class {
 		sarama.ErrListenerNotFound,
 		sarama.ErrFencedLeaderEpoch,
 		sarama.ErrUnknownLeaderEpoch,
-		unknownTopicID, inconsistentTopicID, newLeaderElected:
+		sarama.ErrPreferredLeaderNotAvailable,
+		sarama.ErrEligibleLeadersNotAvailable,
+		sarama.ErrElectionNotNeeded,
+		unknownTopicID, inconsistentTopicID, newLeaderElected, rebootstrapRequired:
 		return outdated
+	}
+	return retriable
+}
+
+// classifyBatch refines classify for a failed batch. Several codes can describe either a record or
+// the broker's condition, and a record is blamed only on evidence.
+func classifyBatch(p *partition, failure *outcome) class {
+	const firstWithInvalidRecord = 8 // the produce version of Kafka 2.4
+	code := failure.block.Err
+	switch code {
+	case sarama.ErrDuplicateSequenceNumber: // see outcome.acknowledges
+		return lostProducer
+	case sarama.ErrPolicyViolation, // Event Hubs when it throttles, Redpanda in recovery mode
+		sarama.ErrInvalidTopic, // Redpanda while a topic migrates
+		sarama.ErrInvalidMessage:
+	default:
+		return classify(code)
+	}
+	switch {
+	case len(wrongOnes(failure.block, p.batch.n)) > 0:
+		return recordRefused
+	case code == sarama.ErrInvalidTopic && p.topic.internal:
+		return topicRefused
+	case code == sarama.ErrInvalidMessage && failure.version < firstWithInvalidRecord && p.batch.hasNullKey():
+		return suspect
 	}
 	return retriable
 }
@@ -98,6 +125,7 @@ const (
 	unknownTopicID      sarama.KError = 100
 	inconsistentTopicID sarama.KError = 103
 	newLeaderElected    sarama.KError = 108
+	rebootstrapRequired sarama.KError = 129
 )
 
 // codeName is the name that Kafka's protocol guide gives to a code. The set is

@@ -14,7 +14,7 @@ const (
 	repeated fate = iota // as it is, and counts as a failure
 	renewed              // under a new epoch
 	taken                // it is in the log already
-	refused              // one of its records is to blame, or the topic's name
+	refused              // one of its records is to blame
 	held                 // until somebody grants a right or changes the configuration
 )
 
@@ -26,7 +26,6 @@ var fates = map[*kerr.Error]fate{
 	kerr.UnknownProducerID: renewed, kerr.ProducerFenced: renewed,
 
 	kerr.MessageTooLarge: refused, kerr.RecordListTooLarge: refused, kerr.InvalidRecord: refused, kerr.InvalidTimestamp: refused,
-	kerr.PolicyViolation: refused, kerr.CorruptMessage: refused, kerr.InvalidTopicException: refused,
 
 	kerr.TopicAuthorizationFailed: held, kerr.ClusterAuthorizationFailed: held, kerr.TransactionalIDAuthorizationFailed: held,
 	kerr.InvalidRequiredAcks: held, kerr.UnsupportedSaslMechanism: held, kerr.UnsupportedVersion: held, kerr.UnsupportedForMessageFormat: held,

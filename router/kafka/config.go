@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 )
 
 // Defaults that a zero field of Config stands for; they are the Java
@@ -31,8 +32,7 @@ const (
 
 // Config tells a Producer how to reach Kafka and how to send. Fields carry
 // Kafka's option names, given in each comment; a zero field means its default.
-// acks=all, enable.idempotence=true and max.in.flight.requests.per.connection=1
-// are fixed: nothing else keeps records and their order.
+// acks=all and enable.idempotence=true are fixed: nothing else keeps records and their order.
 type Config struct {
 	// BootstrapServers are host:port pairs to ask for the cluster first, and
 	// again when no known broker answers (bootstrap.servers). Names are resolved
@@ -46,16 +46,17 @@ type Config struct {
 	CompressionType string
 	// BatchSize is the size in bytes at which a partition's batch is full
 	// (batch.size). One record may be larger. Defaults to 512 KiB, above Java's
-	// 16 KiB, because one batch of a partition is in flight at a time: what waits
-	// meanwhile goes out as one batch. More helps where acknowledgements take many
-	// milliseconds, and costs about four times as much memory for each broker.
+	// 16 KiB, so that a backlog drains quickly even to a distant broker.
 	BatchSize int
+	// MaxInFlight is how many produce requests may await one broker's response
+	// (max.in.flight.requests.per.connection). Defaults to the limit, 5.
+	MaxInFlight int
 	// Linger is how long a batch that is not full waits for more (linger.ms).
 	// Defaults to 0: records leave as soon as their broker is free.
 	Linger time.Duration
 	// MaxRequestSize is the largest record, in bytes before compression as Java
 	// computes them, that is sent at all, and bounds a request (max.request.size).
-	// Defaults to 1 MiB. A request holds more than BatchSize, or 512 KiB if that is
+	// Defaults to 1 MiB. A request holds more than BatchSize, or 1 MB if that is
 	// less, only if one record does.
 	MaxRequestSize int
 	// RequestTimeout is how long a request may wait for its answer before the
@@ -111,9 +112,14 @@ func (c Config) withDefaults() Config {
 	c.TopicCreation.Partitions = cmp.Or(c.TopicCreation.Partitions, -1)
 	c.TopicCreation.ReplicationFactor = cmp.Or(c.TopicCreation.ReplicationFactor, -1)
 	c.DeadLetters.ReplicationFactor = cmp.Or(c.DeadLetters.ReplicationFactor, -1)
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, MaxInFlight)
+	c.applyEventHubsLimits()
 	c.Security = c.Security.withDefaults()
 	return c
 }
+
+// MaxInFlight bounds Config.MaxInFlight: a broker recognizes duplicates of a producer's last five batches only.
+const MaxInFlight = 5
 
 // MaxSize bounds MaxRequestSize and BatchSize: sarama refuses to encode a request of more
 // than 100 MiB.
@@ -132,6 +138,9 @@ func (c Config) Validate() error {
 	}
 	if _, ok := codecs[c.CompressionType]; !ok {
 		errs = append(errs, fmt.Errorf("compression.type: %q is not one of %s", c.CompressionType, strings.Join(CompressionTypes, ", ")))
+	}
+	if c.MaxInFlight < 1 || c.MaxInFlight > MaxInFlight {
+		errs = append(errs, fmt.Errorf("max.in.flight.requests.per.connection: %d is not between 1 and %d", c.MaxInFlight, MaxInFlight))
 	}
 	errs = append(errs, c.DeadLetters.validate(), c.Security.validate())
 	return errors.Join(errs...)
@@ -164,7 +173,5 @@ var CompressionTypes = slices.SortedFunc(maps.Keys(codecs), func(a, b string) in
 // from retry.backoff.ms to retry.backoff.max.ms, with a jitter of a fifth either
 // way as in Java, so that many relays do not come back in step.
 func (c *Config) backoff(n int) time.Duration {
-	const doublings = 20 // more would overflow, and the maximum is reached long before
-	d := min(c.RetryBackoff<<min(n-1, doublings), c.RetryBackoffMax)
-	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
+	return backoff.Policy{Initial: c.RetryBackoff, Max: c.RetryBackoffMax, Jitter: 0.2}.Delay(n)
 }

@@ -2,11 +2,9 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -47,12 +45,7 @@ type conn struct {
 	// goroutine may call it, more than once.
 	cut context.CancelFunc
 
-	// Of one for produce requests, of which one is under way at a time. sarama writes, waits
-	// out throttling and reconnects on the caller's goroutine, any of which may take long, so
-	// each request is sent on one of its own.
-	opened   bool // by a sender
-	lastUsed time.Time
-	decided  atomic.Bool // by the sender before it writes the request at hand, or by halt, which then gives it up
+	sender
 }
 
 // newConn does not dial. The end of life cuts the connection, too.
@@ -80,7 +73,7 @@ func (c *conn) open(cfg *Config, answerTimeout time.Duration) error {
 	conf := sarama.NewConfig()
 	conf.ClientID = cfg.ClientID
 	conf.Version = protocol
-	conf.Net.MaxOpenRequests = 1
+	conf.Net.MaxOpenRequests = MaxInFlight
 	conf.Net.DialTimeout = dialTimeout
 	conf.Net.ReadTimeout = answerTimeout
 	conf.Net.WriteTimeout = answerTimeout
@@ -137,48 +130,17 @@ func (c *conn) close() {
 	_ = c.broker.Close() // fails only if it is not connected
 }
 
-var errHalted = errors.New("stopped before the request was written")
-
-// produce hands one request to sarama, which posts the answer later. An error means
-// that there will be none.
-func (c *conn) produce(cfg *Config, req *sarama.ProduceRequest, n *node, mail *mailbox) error {
-	if !c.opened {
-		if err := c.open(cfg, cfg.RequestTimeout); err != nil {
-			return err
-		}
-		c.opened = true
-	}
-	if c.decided.Swap(true) {
-		return errHalted
-	}
-	err := c.broker.AsyncProduce(req, func(resp *sarama.ProduceResponse, err error) {
-		mail.post(answer{node: n, resp: resp, err: err})
-	})
-	if err != nil {
-		return fmt.Errorf("send to broker %s: %w", c.addr, err)
-	}
-	return nil
-}
-
-// halt lets nothing new reach the broker: a request that is not yet being
-// written is given up, one that is stays in flight.
-func (c *conn) halt() {
-	if !c.decided.Swap(true) {
-		c.cut()
-	}
-}
-
 // answer is what became of one produce request.
 type answer struct {
-	node *node
-	resp *sarama.ProduceResponse // nil if err is set
-	err  error
+	request *request
+	resp    *sarama.ProduceResponse // nil if err is set
+	err     error
 }
 
 // mailbox takes answers from the goroutines that read connections to the one
 // that runs the session. Posting never blocks: a callback that waited would stop
 // its connection, and with it the Close that is to end the wait. It holds at most
-// one answer a connection, since that is how many requests are in flight.
+// one answer for each request in flight.
 type mailbox struct {
 	mu      sync.Mutex
 	answers []answer

@@ -8,6 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -82,7 +83,7 @@ const longestShown = 256
 // deadLetterLog keeps account of dead letters for the log.
 type deadLetterLog struct {
 	count   int // since the last line
-	nextLog time.Time
+	limiter loglimit.Limiter
 }
 
 // tolerates answers whether what a topic refuses becomes a dead letter instead of ending
@@ -147,7 +148,7 @@ func (s *session) unhold(m *Message) {
 func (s *session) logDeadLetter(m *Message, partition int32, now time.Time) {
 	d, b := &s.cfg.DeadLetters, &s.deadLetterLog
 	b.count++
-	if !d.LogEach && now.Before(b.nextLog) {
+	if !d.LogEach && !b.limiter.Allow(now) {
 		return
 	}
 	r := m.dead
@@ -158,7 +159,7 @@ func (s *session) logDeadLetter(m *Message, partition int32, now time.Time) {
 		e.Bytes("key", shown(m.Key)).Int("value_bytes", len(m.Value)).Strs("headers", shownHeaders(m.Headers))
 	}
 	e.Msg("event that cannot be sent is in the dead-letter topic")
-	b.count, b.nextLog = 0, now.Add(repeatLogEvery)
+	b.count = 0
 }
 
 func shown[T string | []byte](text T) T { return text[:min(len(text), longestShown)] }

@@ -148,14 +148,16 @@ func TestRefusedInDoubt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.SeedTopics(1, "a", deadTopic))
 	r := newRig(t, c.withDeadLetters())
-	var denied atomic.Pointer[kfake.FaultHandle]
-	c.atProduce(func(n int) {
-		switch n {
+	var requests atomic.Int32
+	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		switch requests.Add(1) {
 		case 1:
 			c.loseAnswer()
 		case 2:
-			denied.Store(c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: kerr.InvalidTopicException, Count: 1}))
+			return refusal(req, kerr.InvalidRecord.Code, 0, 1, 2, 3, 4), nil, true
 		}
+		return nil, nil, false
 	})
 	all := messages("a", 10, 1)
 	src := newSource(all[:5]...)
@@ -163,9 +165,6 @@ func TestRefusedInDoubt(t *testing.T) {
 	src.await(t, 5)
 	src.give(all[5:]...) // as many again
 	run.finish(src)
-	if fault := denied.Load(); fault == nil || fault.Hits() != 1 {
-		t.Fatal("the batch was not refused")
-	}
 	checkOnce(t, c, "a", src)
 	if n := len(readAll(t, c, deadTopic)); n != 5 {
 		t.Errorf("%d dead letters, want those of the batch in doubt", n)

@@ -188,6 +188,9 @@ func TestThrottle(t *testing.T) {
 	src := newSource(messages("a", 10, 3)...)
 	r.runAll(t, src)
 	checkComplete(t, c, "a", src)
+	if got := r.Stats().Throttled; got != pause || !containsAll(r.log.String(), "throttling", "quota") {
+		t.Errorf("the throttle time was counted as %v, or was not logged", got)
+	}
 	first, second := <-at, <-at
 	if waited := second.Sub(first); waited < pause*9/10 {
 		t.Errorf("the request was repeated after %v, the broker had asked for %v", waited, pause)

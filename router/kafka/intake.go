@@ -203,6 +203,15 @@ func (q *queue) prepend(front *queue) {
 	*front = queue{}
 }
 
+func (q *queue) hasNullKey() bool {
+	for m := q.head; m != nil; m = m.next {
+		if m.Key == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // keepBefore hands every message that the Source gave at or after ord to drop.
 // Dead letters stand in the order in which they were refused, so all are looked at.
 func (q *queue) keepBefore(ord uint64, drop func(*Message)) {

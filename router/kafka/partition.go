@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"github.com/IBM/sarama"
 )
 
 // topic is what a session knows of one topic. It is never forgotten while the
@@ -12,6 +14,7 @@ import (
 type topic struct {
 	name       string
 	partitions []*partition
+	internal   bool  // to Kafka: no client may write to it
 	usable     bool  // partitions are known, and not in doubt
 	waiting    queue // messages that came while it was not
 	sticky     int32 // where records without a key go, -1 to be chosen
@@ -33,6 +36,9 @@ type partition struct {
 	id     int32
 	leader *node // nil while there is none
 
+	topicID     sarama.Uuid // that leaderEpoch belongs to
+	leaderEpoch int32
+
 	queue queue // not yet cut into a batch
 	// batch is what is in flight or has to be sent again before anything else: it
 	// keeps its records and its sequence number until the broker has decided.
@@ -41,6 +47,7 @@ type partition struct {
 	numbered bool     // the batch has its number, baseSeq
 	baseSeq  int32
 	nextSeq  int32 // of the next batch
+	pipeline
 
 	place    place
 	due      time.Time // while place is timed
@@ -58,15 +65,13 @@ type partition struct {
 	searched int // records yet to be tried under that limit
 }
 
-// place says where a partition waits. It is in one place at a time, so that no
-// second batch can leave while one is in flight.
+// place says where a partition waits. It is in one place at a time.
 type place int
 
 const (
 	nowhere place = iota // nothing to send, or no leader
 	timed                // in timers, until due
 	ready                // in its leader's list
-	inFlight
 )
 
 func newTopic(name string, maxBatch int) *topic {
@@ -78,6 +83,9 @@ func (t *topic) held() int {
 	n := t.waiting.n
 	for _, p := range t.partitions {
 		n += p.batch.n + p.queue.n
+		for _, follower := range p.followers {
+			n += follower.n
+		}
 	}
 	return n
 }
@@ -163,6 +171,7 @@ func (s *session) renew(p *partition, reason string) {
 	case p.who == s.who:
 		s.who = s.who.raised()
 	}
+	p.requeueFollowers()
 	p.who, p.nextSeq, p.numbered, p.doubtful = nobody, 0, false, false
 }
 

@@ -1,6 +1,6 @@
 // Package kafka sends records to Apache Kafka and reports each one only when
-// the brokers have acknowledged it: idempotent, acks=all, one request in flight
-// a broker, so that records of one partition are appended in the order in which
+// the brokers have acknowledged it: idempotent, acks=all, up to five requests in flight
+// per broker. Records of one partition are appended in the order in which
 // they were given. It uses sarama for the protocol.
 package kafka
 
@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -52,6 +53,12 @@ type Producer struct {
 	deadLetterLog deadLetterLog
 	control       *control
 	nodes         []*node
+	throttleLog   loglimit.Limiter
+	counters      counters
+
+	// proven lists the topics that have accepted a record. When one of them disappears or denies
+	// access, that is an outage and not the fault of the events that name it.
+	proven map[string]bool
 }
 
 // New checks cfg and does no I/O.
@@ -59,7 +66,7 @@ func New(cfg Config, log zerolog.Logger, obs Observer) (*Producer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	p := &Producer{cfg: cfg.withDefaults(), log: log, obs: obs, who: nobody}
+	p := &Producer{cfg: cfg.withDefaults(), log: log, obs: obs, who: nobody, proven: make(map[string]bool)}
 	p.control = &control{cfg: &p.cfg}
 	return p, nil
 }
@@ -144,7 +151,7 @@ type Message struct {
 	router.Record
 
 	Txn   uint64 // the transaction it belongs to, as the Source numbers them
-	LSN   uint64 // end of that transaction's commit record where known, else its start; for messages to operators
+	LSN   uint64 // start of that transaction's commit record, or the row's position when polling
 	Owner any    // the Source's own, not touched here
 
 	// Committed is when PostgreSQL committed the transaction, in microseconds since
@@ -188,7 +195,7 @@ type Status struct {
 	LastError     string    `json:"last_error,omitempty"`    // of the last failure, kept after recovery; empty if there was none
 	Failures      int       `json:"failures,omitempty"`      // in a row since RetryingSince, of all that is retried
 
-	Requests int `json:"requests"`  // in flight, at most one a broker
+	Requests int `json:"requests"`  // in flight, to all brokers
 	InFlight int `json:"in_flight"` // records in those requests
 
 	// OldestRequest is when the request was sent that waits longest for its answer;
@@ -196,6 +203,9 @@ type Status struct {
 	OldestRequest time.Time `json:"oldest_request,omitzero"`
 
 	Queued int `json:"queued"` // records taken and not in flight
+
+	// ThrottledUntil is when the latest throttle time ends or ended; zero if no broker has imposed one.
+	ThrottledUntil time.Time `json:"throttled_until,omitzero"`
 }
 
 // Observer is told what the producer does, for metrics. Its methods are called
@@ -219,9 +229,6 @@ type Observer interface {
 	DeadLetter(reason string)
 }
 
-// repeatLogEvery is the pause between log lines about trouble that goes on.
-const repeatLogEvery = 30 * time.Second
-
 // trouble keeps account of everything that is being retried: partitions, topics
 // and the cluster as a whole, each by a mark of its own. It logs the first
 // failure at once, then every 30 s how many there were, and one line when the
@@ -231,7 +238,7 @@ type trouble struct {
 	obs     Observer
 	state   *Status // says since when, and how many failures there were
 	marks   int
-	nextLog time.Time
+	limiter loglimit.Limiter
 }
 
 // where is what a failure is about; empty strings and negative numbers say nothing.
@@ -249,14 +256,14 @@ func (t *trouble) raise(mark *bool, now time.Time, at where, err error) {
 		t.marks++
 	}
 	if t.state.Failures == 0 {
-		t.state.RetryingSince, t.nextLog = now, now
+		t.state.RetryingSince = now
+		t.limiter.Reset()
 	}
 	t.state.Failures++
 	t.state.LastError = err.Error()
-	if now.Before(t.nextLog) {
+	if !t.limiter.Allow(now) {
 		return
 	}
-	t.nextLog = now.Add(repeatLogEvery)
 	event := t.log.Warn().Err(err).Str("reason", reasonOf(err)).Int("failures", t.state.Failures)
 	if at.topic != "" {
 		event.Str("topic", at.topic)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 )
 
 var (
@@ -33,6 +34,7 @@ var chaosCodes = []*kerr.Error{
 	kerr.NotLeaderForPartition, kerr.RequestTimedOut, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend,
 	kerr.UnknownServerError, kerr.KafkaStorageError, kerr.CorruptMessage, kerr.UnknownTopicOrPartition,
 	kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch, kerr.MessageTooLarge,
+	kerr.PolicyViolation, kerr.InvalidTopicException,
 }
 
 func (c *chaos) run(ctx context.Context) {
@@ -167,6 +169,12 @@ func randomFaults(t *testing.T, seed uint64, partitions int32, refusals bool) {
 	cfg.RequestTimeout = time.Second
 	cfg.Linger = time.Duration(rnd.IntN(2)) * time.Millisecond
 	cfg.BatchSize = []int{1500, 10_000, kafka.DefaultBatchSize}[rnd.IntN(3)]
+	if seed%2 == 0 { // small batches and delayed responses keep several requests in flight
+		cfg.BatchSize = 4000
+		for _, link := range c.links {
+			link.Set(faultproxy.ToClient, faultproxy.Faults{Delay: time.Millisecond})
+		}
+	}
 	all := messages("a", 20_000, 40)
 	var bad []*kafka.Message
 	if refusals {
@@ -174,7 +182,7 @@ func randomFaults(t *testing.T, seed uint64, partitions int32, refusals bool) {
 		bad = spoil(rnd, all)
 		c.Fault(kfake.Fault{
 			Keys: produceKey, Topic: "a", Count: -1, When: holdsValue(badMark),
-			Err: []*kerr.Error{kerr.InvalidRecord, kerr.PolicyViolation, kerr.CorruptMessage}[rnd.IntN(3)],
+			Err: []*kerr.Error{kerr.InvalidRecord, kerr.InvalidTimestamp}[rnd.IntN(2)],
 		})
 	} else {
 		cfg.DeadLetters = kafka.DeadLetters{}

@@ -43,7 +43,7 @@ func (s *session) dropBehind(p *partition) {
 // settleIfEmpty takes a partition that has lost all its messages out of the
 // timers.
 func (s *session) settleIfEmpty(p *partition) {
-	if p.batch.n+p.queue.n == 0 && p.place != inFlight {
+	if p.batch.n+p.queue.n == 0 {
 		s.timers.remove(p)
 		p.place = nowhere
 		s.trouble.clear(&p.failing, time.Now())
@@ -129,7 +129,7 @@ func (s *session) refuseTopic(t *topic, code sarama.KError, detail string) {
 	t.attempts, t.lookupAt = 0, time.Now().Add(s.cfg.RetryBackoff)
 	all := s.tolerates(t.name)
 	for _, p := range t.partitions {
-		if p.place == inFlight {
+		if p.inFlight > 0 {
 			continue
 		}
 		if p.doubtful && p.batch.n > 0 {

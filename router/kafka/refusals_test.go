@@ -108,8 +108,8 @@ func refuses(t *testing.T, c *cluster, deadLetters bool, src *source, bad *kafka
 func TestRefusedRecordIsSearched(t *testing.T) {
 	t.Parallel()
 	for code, hint := range map[*kerr.Error]string{
-		kerr.InvalidRecord: "cleanup.policy=compact", kerr.InvalidTimestamp: "message.timestamp.after.max.ms", kerr.PolicyViolation: "broker's log",
-		kerr.MessageTooLarge: "max.message.bytes", kerr.RecordListTooLarge: "max.message.bytes", kerr.CorruptMessage: "broker's log",
+		kerr.InvalidRecord: "cleanup.policy=compact", kerr.InvalidTimestamp: "message.timestamp.after.max.ms",
+		kerr.MessageTooLarge: "max.message.bytes", kerr.RecordListTooLarge: "max.message.bytes",
 	} {
 		for _, at := range []int{0, 499, 999} {
 			eachWay(t, fmt.Sprintf("%s at %d", code.Message, at), func(t *testing.T, deadLetters bool) {
@@ -117,7 +117,7 @@ func TestRefusedRecordIsSearched(t *testing.T) {
 				c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: code, Count: -1, When: holdsValue(fmt.Sprintf("%06d", at))})
 				src := newSource(messages("a", 1000, 3)...)
 				r := refuses(t, c, deadLetters, src, src.given[at], code.Message, hint)
-				if n := r.obs.failed(code.Message); n > 11 && code != kerr.CorruptMessage {
+				if n := r.obs.failed(code.Message); n > 11 {
 					t.Errorf("%d requests were refused, want one for each halving of 1000 records", n)
 				}
 				r.obs.checkSequence(t)

@@ -2,91 +2,76 @@ package kafka
 
 import (
 	"context"
-	"slices"
+	"sync/atomic"
 	"time"
-
-	"github.com/IBM/sarama"
-
-	"github.com/outbox-relay/outbox-relay/router"
 )
 
-// dispatch hands a request to each broker that is free and has something waiting.
+// dispatch sends as many requests to each broker as its pipeline allows.
 func (s *session) dispatch(now time.Time) {
 	if !s.who.known() || !s.src.MaySend() {
 		return
 	}
 	for _, n := range s.nodes {
-		if !n.busy && len(n.waiting) > 0 && !now.Before(n.notBefore) {
+		for s.wantsRequest(n, now) {
 			s.send(n, now)
 		}
 	}
 }
 
-// inFlight counts the records that brokers have not answered for yet.
-func (s *session) inFlight() int {
-	records := 0
-	for _, n := range s.nodes {
-		if n.busy {
-			records += n.request.records
-		}
-	}
-	return records
-}
-
-// send fills a request with the batches whose turn it is, at most one of each
-// partition, and has it sent.
+// send starts one request to the broker.
 func (s *session) send(n *node, now time.Time) {
-	r, limit := &n.request, s.requestCap()
-	for p := n.first(); p != nil; p = n.first() {
-		if p.batch.n > 0 && !r.fits(p.batch.bytes, limit) {
-			break
-		}
-		if p.batch.n == 0 && !s.cut(p, r, limit, now) {
-			break
-		}
-		n.shift()
-		p.number(s.who)
-		p.place = inFlight
-		r.add(p)
-		s.obs.Sent(p.topic.name)
+	r, c := s.fillRequest(n, now), s.connOf(n, now)
+	if !n.busy() {
+		n.doubtAt = now.Add(patience)
 	}
-	if len(r.parts) == 0 {
-		return
+	n.requests = append(n.requests, r)
+	for _, sent := range r.parts {
+		s.obs.Sent(sent.partition.topic.name)
+		s.schedule(sent.partition, now)
 	}
-	n.busy, n.sentAt, n.doubtAt = true, now, now.Add(patience)
-	// The broker gives up a little before we do, so that its reason is heard.
-	req := r.produce(&s.cfg, codecs[s.cfg.CompressionType], s.cfg.RequestTimeout*9/10)
-	c := s.connOf(n, now)
-	c.decided.Store(false)
-	s.working.Go(func() {
-		if err := c.produce(&s.cfg, req, n, s.mail); err != nil {
-			s.mail.post(answer{node: n, err: err})
-		}
-	})
+	s.startWrite(c, r)
 }
 
-// cut moves as many queued messages as fit into the partition's batch. It reports
-// false if not even one fits.
-func (s *session) cut(p *partition, r *request, limit int, now time.Time) bool {
-	if !r.fits(int(p.queue.head.size), limit) {
-		return false
-	}
-	count := noLimit
-	if p.maxCount > 0 {
-		count = p.maxCount
-	}
-	for p.queue.n > 0 && p.batch.n < count {
-		size := p.batch.bytes + int(p.queue.head.size)
-		if p.batch.n > 0 && (size > p.topic.maxBatch || !r.fits(size, limit)) {
+// maxRequestRecords bounds the encoder's slabs, which for tiny records outweigh the records themselves.
+const maxRequestRecords = 8192
+
+// fillRequest takes the batches whose turn it is, at most one for each partition.
+func (s *session) fillRequest(n *node, now time.Time) *request {
+	r := &request{node: n, sentAt: now, parts: make([]part, 0, len(n.waiting))}
+	for p := s.nextPartition(n); p != nil && r.records < maxRequestRecords; p = s.nextPartition(n) {
+		room, batch := s.requestCap()-r.bytes-p.overhead(), p.unsent()
+		if len(r.parts) > 0 && (batch != nil && batch.bytes > room || batch == nil && int(p.queue.head.size) > room) {
 			break
 		}
-		p.batch.push(p.queue.pop())
+		if batch == nil {
+			s.cut(p, maxRequestRecords-r.records, min(room, p.topic.maxBatch), now)
+		}
+		p.place = nowhere
+		r.add(p.launch(s.who, now))
+	}
+	return r
+}
+
+// cut moves queued messages into a new batch: at least one, and up to count that fit in maxBytes.
+func (s *session) cut(p *partition, count, maxBytes int, now time.Time) {
+	if p.maxCount > 0 {
+		count = min(count, p.maxCount)
+	}
+	var batch queue
+	batch.push(p.queue.pop())
+	for p.queue.n > 0 && batch.n < count && batch.bytes+int(p.queue.head.size) <= maxBytes {
+		batch.push(p.queue.pop())
+	}
+	if p.batch.n == 0 {
+		p.batch = batch
+	} else {
+		p.followers = append(p.followers, batch)
+		p.nextSeq = advance(p.nextSeq, batch.n)
 	}
 	p.lingerAt = now.Add(s.cfg.Linger)
 	if p.topic.sticky == p.id {
 		p.topic.sticky = -1 // the next record without a key goes elsewhere
 	}
-	return true
 }
 
 // uncut puts a batch that the broker refused back into the queue, to be cut
@@ -95,6 +80,7 @@ func (p *partition) uncut() {
 	if p.batch.n == 0 {
 		return
 	}
+	p.requeueFollowers()
 	p.queue.prepend(&p.batch)
 	if p.numbered {
 		p.nextSeq, p.numbered = p.baseSeq, false
@@ -103,6 +89,10 @@ func (p *partition) uncut() {
 
 // connOf returns the broker's connection, a new one where the old cannot be used any more.
 func (s *session) connOf(n *node, now time.Time) *conn {
+	if n.busy() {
+		n.conn.lastUsed = now
+		return n.conn
+	}
 	if c := n.conn; c != nil && (c.addr != n.addr || now.Sub(c.lastUsed) > s.cfg.MaxIdle) {
 		s.disconnect(n)
 	}
@@ -117,119 +107,41 @@ func (s *session) connOf(n *node, now time.Time) *conn {
 // disconnect ends a broker's connection, with whatever is in flight on it; the next request
 // makes a new one.
 func (s *session) disconnect(n *node) {
+	if n.conn == nil {
+		return
+	}
 	n.conn.cut()
 	s.working.Go(n.conn.close) // which waits for the sender
 	n.conn = nil
 }
 
-// topicOverhead is about what a partition's batch takes in a request beside
-// itself: the topic's name, the partition's number and some lengths.
-const topicOverhead = 64
+// overhead is the most that a batch of this partition adds to a request beyond its records.
+func (p *partition) overhead() int {
+	const framing = 16 // the partition's number and three lengths
+	return batchOverhead + framing + len(p.topic.name)
+}
 
-// request is one produce request, from when it is built until it is answered.
-// sarama wants a struct for each record, header and batch: they come from slabs
-// that are used again for the next request, so that a record costs no
-// allocation. A batch is built anew for each attempt from the same messages,
-// and is the same each time.
+// request is one produce request. Its messages are not modified until it has an answer.
 type request struct {
-	parts   []*partition
+	node    *node
+	parts   []part
 	bytes   int
 	records int
-
-	batches []sarama.RecordBatch
-	recs    []sarama.Record
-	recPtrs []*sarama.Record
-	headers []sarama.RecordHeader
-	hdrPtrs []*sarama.RecordHeader
-	keys    []byte // of headers, which are strings in a Message
+	sentAt  time.Time
+	decided atomic.Bool // set by the sender before it writes, or by halt to prevent that
+	answer  *answer     // kept until all earlier requests to the broker have theirs
 }
 
-// add takes the partition's batch into the request.
-func (r *request) add(p *partition) {
-	r.parts = append(r.parts, p)
-	r.bytes += batchOverhead + topicOverhead + p.batch.bytes
-	r.records += p.batch.n
+// part is one partition's batch in a request.
+type part struct {
+	partition *partition
+	messages  queue
+	who       identity
+	sequence  int32
 }
 
-// fits answers whether a batch of that many bytes keeps the request in its limit.
-// The first always fits.
-func (r *request) fits(bytes, limit int) bool {
-	return len(r.parts) == 0 || r.bytes+batchOverhead+topicOverhead+bytes <= limit
-}
-
-// produce builds what sarama sends.
-func (r *request) produce(cfg *Config, codec sarama.CompressionCodec, timeout time.Duration) *sarama.ProduceRequest {
-	r.recs = slices.Grow(r.recs[:0], r.records)
-	r.recPtrs = slices.Grow(r.recPtrs[:0], r.records)
-	r.headers, r.hdrPtrs = r.headers[:0], r.hdrPtrs[:0]
-	r.keys = slices.Grow(r.keys[:0], 1) // not nil, or an empty header name became a null one
-	r.batches = slices.Grow(r.batches[:0], len(r.parts))
-	req := &sarama.ProduceRequest{
-		RequiredAcks: sarama.WaitForAll,
-		Timeout:      int32(timeout / time.Millisecond),
-		Version:      produceVersion,
-	}
-	for _, p := range r.parts {
-		r.batches = append(r.batches, sarama.RecordBatch{
-			PartitionLeaderEpoch: -1,
-			Version:              2,
-			Codec:                codec,
-			CompressionLevel:     sarama.CompressionLevelDefault,
-			ProducerID:           p.who.id,
-			ProducerEpoch:        p.who.epoch,
-			FirstSequence:        p.baseSeq,
-		})
-		b := &r.batches[len(r.batches)-1]
-		r.fill(b, &p.batch, &cfg.DeadLetters)
-		req.AddBatch(p.topic.name, p.id, b)
-	}
-	return req
-}
-
-// fill makes a record of each message.
-func (r *request) fill(b *sarama.RecordBatch, messages *queue, dead *DeadLetters) {
-	first, base, latest := len(r.recs), messages.head.Timestamp, messages.head.Timestamp
-	for m := messages.head; m != nil; m = m.next {
-		r.recs = append(r.recs, sarama.Record{
-			TimestampDelta: time.Duration(m.Timestamp-base) * time.Millisecond, // sarama writes milliseconds, negative ones too
-			OffsetDelta:    int64(len(r.recs) - first),
-			Key:            m.Key,
-			Value:          m.Value,
-			Headers:        r.headersOf(m, dead),
-		})
-		r.recPtrs = append(r.recPtrs, &r.recs[len(r.recs)-1])
-		latest = max(latest, m.Timestamp)
-	}
-	b.Records = r.recPtrs[first:len(r.recPtrs):len(r.recPtrs)]
-	b.LastOffsetDelta = int32(len(b.Records) - 1)
-	b.FirstTimestamp, b.MaxTimestamp = time.UnixMilli(base), time.UnixMilli(latest)
-}
-
-// headersOf copies header names into a slab; appending may move a slab, which
-// leaves what points into the old one as it was.
-func (r *request) headersOf(m *Message, dead *DeadLetters) []*sarama.RecordHeader {
-	first := len(r.hdrPtrs)
-	r.addHeaders(m.Headers)
-	if m.dead != nil {
-		r.addHeaders(dead.contextHeaders(m))
-	}
-	return r.hdrPtrs[first:len(r.hdrPtrs):len(r.hdrPtrs)]
-}
-
-func (r *request) addHeaders(headers []router.Header) {
-	for i := range headers {
-		h, at := &headers[i], len(r.keys)
-		r.keys = append(r.keys, h.Key...)
-		r.headers = append(r.headers, sarama.RecordHeader{Key: r.keys[at:len(r.keys):len(r.keys)], Value: h.Value})
-		r.hdrPtrs = append(r.hdrPtrs, &r.headers[len(r.headers)-1])
-	}
-}
-
-// release empties the request. The batches hold what sarama encoded, which must
-// not live until the next request.
-func (r *request) release() {
-	clear(r.batches)
-	clear(r.parts)
-	r.parts = r.parts[:0]
-	r.bytes, r.records = 0, 0
+func (r *request) add(sent part) {
+	r.parts = append(r.parts, sent)
+	r.bytes += sent.partition.overhead() + sent.messages.bytes
+	r.records += sent.messages.n
 }

@@ -7,16 +7,12 @@ import (
 
 // schedule puts a partition where it waits for what it needs next. It is called
 // whenever something about the partition has changed, and changes nothing for one
-// in flight or already in its leader's list.
+// that is already in its leader's list.
 func (s *session) schedule(p *partition, now time.Time) {
-	if p.place == inFlight || p.place == ready {
+	if p.place == ready {
 		return
 	}
-	if p.batch.n+p.queue.n == 0 {
-		s.timers.remove(p)
-		return
-	}
-	if p.deadLetters > 0 {
+	if !s.sendable(p) {
 		s.timers.remove(p)
 		return
 	}
@@ -26,7 +22,7 @@ func (s *session) schedule(p *partition, now time.Time) {
 		return
 	}
 	due := p.retryAt
-	if p.batch.n == 0 && !s.full(p) {
+	if p.unsent() == nil && !s.full(p) {
 		due = later(due, p.lingerAt)
 	}
 	if now.Before(due) {
@@ -105,14 +101,20 @@ type node struct {
 
 	listed bool // the cluster named it when it was last asked
 
-	busy      bool         // a request is in flight
-	request   request      // that request
-	sentAt    time.Time    // when it was sent
+	requests  []*request   // in flight on one connection, oldest first
+	throttled bool         // by its latest response
 	doubtAt   time.Time    // when leaders are looked up for want of an answer
 	waiting   []*partition // that have something to send; may hold some that have moved since
 	rested    bool         // its connection was idle before, and may be closed at the other end
 	notBefore time.Time    // pause after a failure, or while the broker throttles us
 	attempts  int          // failures in a row
+}
+
+func (n *node) busy() bool { return len(n.requests) > 0 }
+
+// overdue reports whether a request has had no response for several seconds.
+func (n *node) overdue(now time.Time) bool {
+	return n.busy() && now.Sub(n.requests[0].sentAt) >= patience
 }
 
 func (n *node) push(p *partition) {
@@ -158,10 +160,10 @@ func (s *session) wake(now time.Time) time.Time {
 		sooner(s.timers[0].due)
 	}
 	for _, n := range s.nodes {
-		if n.busy {
+		if n.busy() {
 			sooner(n.doubtAt)
 		}
-		if !n.busy && now.Before(n.notBefore) && len(n.waiting) > 0 {
+		if !n.busy() && now.Before(n.notBefore) && len(n.waiting) > 0 {
 			sooner(n.notBefore)
 		}
 	}

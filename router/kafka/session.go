@@ -12,8 +12,8 @@ import (
 // everything below it; the senders and control talk to it through channels.
 //
 // Invariants that, if broken, lose or reorder records:
-//   - A partition has at most one batch, in flight or waiting to be repeated; no
-//     later record of it is cut before that one is decided.
+//   - A partition's batches are acknowledged in order, and several are in flight only
+//     while the broker enforces that order: see pipeline.
 //   - Within one identity, a sequence number of a partition always means the same
 //     record. So topics are never forgotten within a session.
 //   - Source.Acked is called in ack alone, and ack only for a positive answer
@@ -59,12 +59,11 @@ func newSession(p *Producer, src Source) *session {
 	return s
 }
 
-// requestCap is how many bytes a request holds unless one record is larger. What
-// is in flight is held three times over (messages, encoded batches, request), and
-// more than this made nothing faster: on loopback, 256 KiB to 1 MiB cost the same
-// CPU, 1 MiB 7 MB more of peak memory than 512 KiB.
+// requestCap is how many bytes a request holds unless one record is larger. Five full requests
+// leave room in the relay's default queue, and one stays below the limit of Azure Event Hubs.
 func (p *Producer) requestCap() int {
-	return min(p.cfg.MaxRequestSize, max(p.cfg.BatchSize, DefaultBatchSize))
+	const fullRequest = 1_000_000
+	return min(p.cfg.MaxRequestSize, max(p.cfg.BatchSize, fullRequest))
 }
 
 // run is the loop of Producer.Run.
@@ -140,12 +139,13 @@ func (s *session) finished() (error, bool) {
 // report shows others the state when it has changed.
 func (s *session) report() {
 	now := &s.state
-	now.Requests, now.InFlight, now.OldestRequest = 0, s.inFlight(), time.Time{}
+	now.Requests, now.InFlight, now.OldestRequest = 0, 0, time.Time{}
 	for _, n := range s.nodes {
-		if n.busy {
+		for _, r := range n.requests {
 			now.Requests++
-			if now.OldestRequest.IsZero() || n.sentAt.Before(now.OldestRequest) {
-				now.OldestRequest = n.sentAt
+			now.InFlight += r.records
+			if now.OldestRequest.IsZero() || r.sentAt.Before(now.OldestRequest) {
+				now.OldestRequest = r.sentAt
 			}
 		}
 	}
@@ -167,9 +167,6 @@ func (s *session) end() {
 		}
 	}
 	s.working.Wait()
-	for _, n := range s.nodes {
-		n.request.release()
-	}
 	s.state = Status{Connected: s.state.Connected, LastAck: s.state.LastAck, LastError: s.state.LastError}
 	s.show()
 }
@@ -193,9 +190,7 @@ const noLimit = math.MaxInt
 // connection is not written any more.
 func (s *session) stop(err error) error {
 	for _, n := range s.nodes {
-		if n.busy {
-			n.conn.halt()
-		}
+		n.halt()
 	}
 	timer := time.NewTimer(s.cfg.AbandonTimeout)
 	defer timer.Stop()
@@ -203,7 +198,9 @@ func (s *session) stop(err error) error {
 		select {
 		case <-s.mail.filled:
 			for _, a := range s.mail.take(nil) {
-				s.receivedLate(a)
+				for due := range a.inOrder {
+					s.receivedLate(due)
+				}
 			}
 		case <-timer.C:
 			s.abandon()
@@ -214,30 +211,21 @@ func (s *session) stop(err error) error {
 
 // receivedLate reports the batches that the broker has taken and leaves the
 // others to the next Run.
-func (s *session) receivedLate(a answer) {
-	n := a.node
-	n.busy = false
+func (s *session) receivedLate(a *answer) {
 	if a.err != nil {
-		s.disconnect(n)
+		s.disconnect(a.request.node)
 	}
-	for _, p := range n.request.parts {
-		p.place = nowhere
-		if a.resp == nil {
-			continue
-		}
-		if block := a.resp.GetBlock(p.topic.name, p.id); block != nil && classify(block.Err) == accepted {
-			s.ack(p, time.Now())
-		}
+	for _, sent := range a.request.parts {
+		s.recordOutcome(sent.partition, a.outcomeOf(sent.partition), time.Now())
 	}
-	n.request.release()
 }
 
 // abandon cuts the connections of what is still unanswered.
 func (s *session) abandon() {
 	for _, n := range s.nodes {
-		if n.busy {
-			s.disconnect(n) // its request stays as it is: the sender may be reading it
-			n.busy = false
+		if n.busy() {
+			s.disconnect(n)
+			n.requests = nil
 		}
 	}
 	s.log.Warn().Stringer("after", s.cfg.AbandonTimeout).Msg("stopped waiting for Kafka's answers, records in flight may be sent again")

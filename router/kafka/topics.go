@@ -34,8 +34,9 @@ func (s *session) wantLed(n *node, now time.Time) {
 // replace one that hangs long before request.timeout.ms.
 func (s *session) doubt(now time.Time) {
 	for _, n := range s.nodes {
-		if n.busy && !now.Before(n.doubtAt) {
+		if n.busy() && !now.Before(n.doubtAt) {
 			n.doubtAt = now.Add(patience)
+			s.distrustMetadata(now)
 			s.wantLed(n, now)
 		}
 	}
@@ -77,8 +78,11 @@ func (s *session) lookedUp(topics []string, meta *sarama.MetadataResponse, now t
 // partitions over.
 func (s *session) replaced(now time.Time) {
 	for _, n := range s.nodes {
-		if n.busy && now.Sub(n.sentAt) >= patience &&
-			slices.ContainsFunc(n.request.parts, func(p *partition) bool { return p.leader != nil && p.leader != n }) {
+		if !n.overdue(now) || n.conn == nil {
+			continue
+		}
+		moved := func(sent part) bool { return sent.partition.leader != nil && sent.partition.leader != n }
+		if slices.ContainsFunc(n.requests, func(r *request) bool { return slices.ContainsFunc(r.parts, moved) }) {
 			n.conn.cut() // the sender reports it
 		}
 	}
@@ -95,7 +99,7 @@ func (s *session) describe(t *topic, m *sarama.TopicMetadata, now time.Time) {
 		s.missing(t, now)
 	case classify(m.Err) == denied:
 		s.barred(t, m.Err, m.Err.Error(), now)
-	case classify(m.Err) == topicRefused:
+	case classify(m.Err) == topicRefused && !s.proven[t.name]:
 		s.refuseTopic(t, m.Err, m.Err.Error())
 	default:
 		s.lookAgain(t, m.Err, now)
@@ -117,6 +121,7 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("topic that was missing is there")
 	}
 	t.missing, t.create, t.eager = false, false, false
+	t.internal = m.IsInternal
 	for id := len(t.partitions); id < len(m.Partitions); id++ {
 		t.partitions = append(t.partitions, &partition{topic: t, id: int32(id)})
 		s.partitions.Add(1)
@@ -126,7 +131,9 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 			s.lookAgain(t, sarama.ErrUnknownTopicOrPartition, now)
 			return
 		}
-		s.lead(t.partitions[pm.ID], pm, now)
+		if p := t.partitions[pm.ID]; p.acceptLeaderEpoch(m.Uuid, pm.LeaderEpoch) {
+			s.lead(p, pm, now)
+		}
 	}
 	if !t.usable {
 		t.usable, t.deniedSince = true, time.Time{}
@@ -175,6 +182,7 @@ func (s *session) lookAgain(t *topic, err error, now time.Time) {
 	t.lookupAt = now.Add(s.cfg.backoff(t.attempts))
 	s.want(t, now)
 	if t.attempts > quietLookups {
+		s.distrustMetadata(now)
 		s.trouble.raise(&t.failing, now, where{topic: t.name, partition: -1}, err)
 	}
 }
@@ -212,7 +220,7 @@ func (s *session) givesUp(t *topic, now time.Time) bool {
 	if t.deniedSince.IsZero() {
 		t.deniedSince = now
 	}
-	return s.tolerates(t.name) && now.Sub(t.deniedSince) >= deadLetterAfter
+	return s.tolerates(t.name) && !s.proven[t.name] && now.Sub(t.deniedSince) >= deadLetterAfter
 }
 
 // advised is a broker's answer about a topic with what an operator can do about it.

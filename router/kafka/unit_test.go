@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/IBM/sarama"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/router"
@@ -46,24 +45,18 @@ func build(s *session, n *node, messages []*Message) int {
 	for _, m := range messages {
 		s.accept(m, now)
 	}
-	r := &n.request
-	for p := n.first(); p != nil && s.cut(p, r, s.requestCap(), now); p = n.first() {
-		n.shift()
-		p.number(identity{})
-		r.add(p)
-		p.place = nowhere
+	r := s.fillRequest(n, now)
+	n.conn.encoder.build(&s.cfg, r)
+	n.conn.encoder.release()
+	for _, sent := range r.parts {
+		sent.partition.inFlight--
+		sent.partition.retire(now)
 	}
-	records := r.records
-	r.produce(&s.cfg, sarama.CompressionNone, time.Second)
-	for _, p := range r.parts {
-		p.batch, p.numbered = queue{}, false
-	}
-	r.release()
-	return records
+	return r.records
 }
 
 func newBuilder() (*session, *node) {
-	n := &node{id: 1, addr: "127.0.0.1:1"}
+	n := &node{id: 1, addr: "127.0.0.1:1", conn: new(conn)}
 	p := &Producer{cfg: Config{}.withDefaults(), log: zerolog.Nop(), nodes: []*node{n}}
 	s := &session{Producer: p, topics: map[string]*topic{}, batchCap: p.requestCap() - batchOverhead}
 	t := s.topicOf("a")
@@ -158,6 +151,16 @@ func TestRegionOfBroker(t *testing.T) {
 	} {
 		if got := regionOf(addr); got != want {
 			t.Errorf("%s is in %q, want %q", addr, got, want)
+		}
+	}
+}
+
+func TestEventHubsDefaultsStayWithinItsLimits(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{"shop.servicebus.windows.net:9093": true, "kafka.example:9093": false} {
+		cfg := Config{BootstrapServers: []string{addr}}.withDefaults()
+		if (cfg.MaxRequestSize < 1_046_528) != want || (cfg.MaxIdle < 240*time.Second) != want {
+			t.Errorf("%s: max.request.size is %d and connections.max.idle.ms is %v", addr, cfg.MaxRequestSize, cfg.MaxIdle)
 		}
 	}
 }
