@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
 # Both programs, static, in an image with nothing else: no shell, no package manager, no root.
 #
-#   docker build --build-arg VERSION=$(git describe --tags --always) -t outbox-relay .
+#   docker build --build-arg VERSION=$(bash deploy/packaging/version.sh) -t outbox-relay .
 
 # The toolchain runs on the builder's own platform and compiles for the target's, which is faster than emulating it.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
@@ -13,11 +13,12 @@ RUN go mod download
 
 COPY . .
 ARG VERSION=devel
-ARG TARGETOS=linux
-ARG TARGETARCH=amd64
+# A default value here would override the target platform that BuildKit provides.
+ARG TARGETOS
+ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=${TARGETOS} GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/ ./cmd/outbox-relay ./cmd/outbox-pruner
 
-# The certificates of public authorities and a user are all that it holds.
+# The base image provides public CA certificates and a non-root user.
 FROM gcr.io/distroless/static-debian12:nonroot
 LABEL org.opencontainers.image.title="outbox-relay" \
       org.opencontainers.image.description="Publishes a PostgreSQL outbox table to Kafka from the WAL" \

@@ -4,7 +4,7 @@ GO ?= go
 
 GOLANGCI_LINT_VERSION := v2.15.0
 
-VERSION  := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION  := $(shell bash deploy/packaging/version.sh)
 PROGRAMS := $(notdir $(wildcard cmd/outbox-*))
 
 # Longest time for one package's tests; the end-to-end suite takes minutes.
@@ -24,6 +24,10 @@ build: $(addprefix bin/,$(PROGRAMS)) ## Build the static programs into bin/
 .PHONY: $(addprefix bin/,$(PROGRAMS))
 $(addprefix bin/,$(PROGRAMS)): bin/%:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-s -w -X main.version=$(VERSION)" -o $@ ./cmd/$*
+
+.PHONY: dist
+dist: ## Build release archives and packages into dist/; PLATFORMS="linux/amd64 linux/arm64" by default
+	GO=$(GO) VERSION=$(VERSION) bash deploy/packaging/dist.sh
 
 .PHONY: tools
 tools: # Install what the tests need and this machine lacks
@@ -89,4 +93,4 @@ fuzz: ## Run every fuzz target for 30 seconds
 
 .PHONY: clean
 clean: ## Remove what make build has made
-	rm -rf bin
+	rm -rf bin dist

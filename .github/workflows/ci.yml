@@ -22,23 +22,27 @@ jobs:
     env:
       # The tests fetch the server's binaries themselves where they are not installed.
       OUTBOX_TEST_PG_VERSION: ${{ matrix.postgresql }}
-      OUTBOX_TEST_CACHE: ${{ github.workspace }}/../outbox-relay-test
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # git describe names the build
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: "1.26.x"
+          check-latest: true
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
           java-version: "17"
       - uses: actions/cache@v4
         with:
-          path: ${{ env.OUTBOX_TEST_CACHE }}
+          path: ~/.cache/outbox-relay-test
           key: servers-${{ matrix.postgresql }}-${{ hashFiles('test/**/pom.xml', 'test/harness/pgserver/*.go') }}
           restore-keys: servers-${{ matrix.postgresql }}-
+      - name: Install a PgBouncer that supports replication
+        run: |
+          sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y
+          sudo apt-get install -y pgbouncer
       - run: bash .ci/run
 
   lint:
@@ -50,7 +54,8 @@ jobs:
           fetch-depth: 0 # the linter compares with an earlier commit
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: "1.26.x"
+          check-latest: true
       - run: make lint
       - name: Workflows
         run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

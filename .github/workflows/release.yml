@@ -1,4 +1,4 @@
-# A tag makes a draft of a release with archives, packages, checksums and SBOMs, and the image that the Helm chart names.
+# A tag creates a draft release with archives, packages, checksums and SBOMs, and the image that the Helm chart names.
 name: release
 on:
   push:
@@ -16,16 +16,24 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: "1.26.x"
+          check-latest: true
       - uses: anchore/sbom-action/download-syft@v0
-      - uses: goreleaser/goreleaser-action@v6
-        with:
-          version: "~> v2"
-          args: release --clean
+      - name: Check that the tag matches the chart
+        run: test "v$(bash deploy/packaging/version.sh)" = "$GITHUB_REF_NAME"
+      - run: make dist PLATFORMS="$(echo {linux,darwin,windows}/{amd64,arm64})"
+      - name: Add the source archive and SBOMs
+        run: |
+          git archive -o "dist/outbox-relay-${GITHUB_REF_NAME#v}.tar.gz" HEAD
+          cd dist
+          for archive in *.tar.gz *.zip; do syft "$archive" -o "spdx-json=$archive.sbom.json"; done
+          sha256sum outbox-relay* >SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --prerelease=${{ contains(github.ref_name, '-') }} --notes "See CHANGELOG.md." dist/*
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
 
   image:
+    needs: release
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -47,7 +55,7 @@ jobs:
       - uses: docker/build-push-action@v6
         with:
           platforms: linux/amd64,linux/arm64
-          build-args: VERSION=${{ github.ref_name }}
+          build-args: VERSION=${{ steps.meta.outputs.version }}
           tags: ${{ steps.meta.outputs.tags }}
           labels: ${{ steps.meta.outputs.labels }}
           sbom: true

@@ -2,7 +2,7 @@ apiVersion: v2
 name: outbox-relay
 description: Publishes a PostgreSQL outbox table to Kafka from the WAL, and prunes it
 type: application
-version: 1.0.0
-appVersion: 1.0.0
+version: 0.0.0-dev
+appVersion: 0.0.0-dev
 home: https://github.com/outbox-relay/outbox-relay
 kubeVersion: ">=1.27.0-0"

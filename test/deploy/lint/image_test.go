@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -23,7 +24,7 @@ func TestImageBuilds(t *testing.T) {
 	t.Parallel()
 	out, src := t.TempDir(), t.TempDir()
 	copyContext(t, src)
-	values := map[string]string{"VERSION": "v1.2.3", "TARGETOS": "linux", "TARGETARCH": "amd64"}
+	values := map[string]string{"VERSION": "v1.2.3", "TARGETOS": "linux", "TARGETARCH": runtime.GOARCH}
 	line := regexp.MustCompile(`\$\{(\w+)\}`).ReplaceAllStringFunc(buildCommand(t), func(v string) string { return values[strings.Trim(v, "${}")] })
 	build := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(line, "/out/", out+"/"))
 	build.Dir = src
@@ -60,6 +61,13 @@ func buildCommand(t *testing.T) string {
 		t.Fatal(err)
 	}
 	for _, c := range stages[0].Commands {
+		if declared, ok := c.(*instructions.ArgCommand); ok {
+			for _, arg := range declared.Args {
+				if strings.HasPrefix(arg.Key, "TARGET") && arg.Value != nil {
+					t.Errorf("the default of ARG %s overrides the target platform", arg.Key)
+				}
+			}
+		}
 		if run, ok := c.(*instructions.RunCommand); ok && strings.Contains(run.CmdLine[0], "go build") {
 			return run.CmdLine[0]
 		}

@@ -1,0 +1,26 @@
+# Debian and RPM packages. Paths are relative to an unpacked release archive.
+# The service is not started on installation, because it must be configured first.
+name: outbox-relay
+version: ${VERSION}
+arch: ${ARCH}
+maintainer: The outbox-relay authors <noreply@github.com>
+description: CDC relay from a PostgreSQL outbox table to Kafka
+homepage: https://github.com/outbox-relay/outbox-relay
+license: Apache-2.0
+section: database
+contents:
+  - { src: outbox-relay, dst: /usr/bin/outbox-relay }
+  - { src: outbox-pruner, dst: /usr/bin/outbox-pruner }
+  - { src: deploy/systemd/*.service, dst: /usr/lib/systemd/system/ }
+  - { src: deploy/systemd/*.timer, dst: /usr/lib/systemd/system/ }
+  - { src: deploy/systemd/*.conf, dst: /etc/outbox-relay/, type: config|noreplace }
+  - { src: man/*, dst: /usr/share/man/man8/ }
+  - { src: completions/outbox-relay.bash, dst: /usr/share/bash-completion/completions/outbox-relay }
+  - { src: completions/outbox-pruner.bash, dst: /usr/share/bash-completion/completions/outbox-pruner }
+  - { src: completions/_*, dst: /usr/share/zsh/vendor-completions/, packager: deb }
+  - { src: completions/_*, dst: /usr/share/zsh/site-functions/, packager: rpm }
+  - { src: completions/*.fish, dst: /usr/share/fish/vendor_completions.d/ }
+  - { src: ./*.md, dst: /usr/share/doc/outbox-relay/ }
+  - { src: docs, dst: /usr/share/doc/outbox-relay/docs, type: tree }
+  - { src: deploy, dst: /usr/share/doc/outbox-relay/deploy, type: tree }
+  - { src: LICENSE, dst: /usr/share/doc/outbox-relay/copyright }
