@@ -1,4 +1,4 @@
-# The same with events in Avro, whose schemas a registry keeps:
+# Adds a schema registry and sends events as Avro:
 #
 #   docker compose -f docker-compose.yml -f deploy/compose/avro.yml up --build
 #

@@ -1,4 +1,4 @@
--- One statement, so one transaction: the order and the event about it are both there or both not.
+-- A single statement, so the order and its event commit atomically.
 WITH placed AS (
     INSERT INTO orders (customer, total)
     VALUES ('customer-' || 1 + floor(random() * 20)::int, round((5 + random() * 95)::numeric, 2))

@@ -1,5 +1,5 @@
-# One pass a night. Where much is written, run outbox-pruner as a Deployment instead: without -once it makes a pass every
-# minute and has the same endpoint as the relay, on port 9291.
+# One pass a night. For a high write rate, run outbox-pruner as a Deployment instead: without -once it runs every
+# minute and serves metrics and health checks on port 9291.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/component: pruner
 spec:
   schedule: "17 3 * * *"
-  # A pass that is still running is let finish; two at once would do no harm, and no good.
+  # Concurrent passes would be safe, but no faster.
   concurrencyPolicy: Forbid
   startingDeadlineSeconds: 3600
   successfulJobsHistoryLimit: 1
@@ -17,7 +17,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
-      # Exit code 2: the configuration must change. 3: a person must decide. Trying again helps neither.
+      # A retry does not help after exit code 2 (invalid configuration) or 3 (manual intervention required).
       podFailurePolicy:
         rules:
           - action: FailJob

@@ -6,11 +6,10 @@ metadata:
     app.kubernetes.io/name: outbox-relay
     app.kubernetes.io/component: relay
 spec:
-  # One pod reads the slot. A second is a spare: it waits, not ready, and takes over within two seconds of the first's
-  # death. It is worth having where starting a pod on another node takes longer than events may wait.
+  # A second replica is a standby relay: it is not ready until it takes over. Add one if scheduling a new pod
+  # takes longer than events may wait.
   replicas: 1
-  # The old pod goes before the new one comes. With a rolling update the new one would wait for the slot without
-  # becoming ready, and the update would never end.
+  # A rolling update would never finish: the new pod is not ready while the old one holds the slot.
   strategy:
     type: Recreate
   selector:
@@ -19,7 +18,7 @@ spec:
     metadata:
       labels: *labels
     spec:
-      # Above shutdown.timeout: a stop that is not cut short leaves nothing to repeat.
+      # Longer than shutdown.timeout: a graceful shutdown causes no duplicates.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -37,7 +36,7 @@ spec:
           ports:
             - name: http
               containerPort: 9290
-          # Red while no events flow. Nothing sends traffic here; it is for kubectl, alerts and rollouts.
+          # Fails while events cannot flow. It routes no traffic; it is for kubectl, alerts and rollouts.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -45,7 +44,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 2
             failureThreshold: 2
-          # Red only if a restart can help: an outage of PostgreSQL or Kafka is none of its business.
+          # Fails only if a restart can help, so not during an outage of PostgreSQL or Kafka.
           livenessProbe:
             httpGet:
               path: /livez
@@ -53,7 +52,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Memory is bounded by max.queue.size.in.bytes (8M) and what Go needs beside it.
+          # Enough for the default queue, record and row sizes; see docs/limits.md.
           resources:
             requests:
               cpu: 50m
@@ -69,7 +68,7 @@ spec:
             - name: config
               mountPath: /etc/outbox-relay
               readOnly: true
-            # A folder, not a subPath: only so does a rotated password arrive, and the relay reads it at each connect.
+            # Not a subPath, which would not receive a rotated password. The relay reads the file at each connect.
             - name: secrets
               mountPath: /run/secrets/outbox-relay
               readOnly: true

@@ -1,11 +1,11 @@
 # kubectl apply -k deploy/kubernetes, from an overlay of your own that sets namespace, image and options:
 #
-#   resources: [github.com/outbox-relay/outbox-relay//deploy/kubernetes?ref=v1.0.0]
+#   resources: [github.com/outbox-relay/outbox-relay//deploy/kubernetes?ref=COMMIT]
 #   namespace: shop
-#   images: [{name: outbox-relay, newName: ghcr.io/outbox-relay/outbox-relay, newTag: 1.0.0}]
+#   images: [{name: outbox-relay, newName: registry.example/outbox-relay, newTag: TAG}]
 #   configMapGenerator: [{name: outbox-relay, behavior: replace, files: [outbox-relay.conf]}]
 #
-# The passwords come from Secrets that you make, of files with a password each; they never go into this tree:
+# Create the Secrets from files that hold one password each, and keep those out of version control:
 #
 #   kubectl create secret generic outbox-relay --from-file=database-password=relay.txt
 #   kubectl create secret generic outbox-pruner --from-file=database-password=pruner.txt

@@ -1,5 +1,5 @@
-# Nobody but a scrape has business with the relay: its endpoint has no password unless -web.config.file sets one.
-# Narrow the namespace to that of your Prometheus.
+# Allows only Prometheus to connect: the endpoint has no authentication unless -web.config.file sets it up.
+# Restrict the namespace to that of your Prometheus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,11 +1,11 @@
-# One at a time, and never none: with minAvailable a drain of the node would wait for ever, because a spare is never
-# ready. A drained relay stops in good order and starts elsewhere within seconds; the slot keeps its place.
+# Allows every eviction. A standby relay is never ready, so any stricter budget would block the drain of the
+# leader's node forever. An evicted relay shuts down gracefully, and events wait in PostgreSQL.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: outbox-relay
 spec:
-  maxUnavailable: 1
+  maxUnavailable: 100%
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -1,5 +1,5 @@
-# For scrapes and people: kubectl port-forward service/outbox-relay 9290. Without a cluster address and with the pods
-# that are not ready, because those are the ones whose metrics matter.
+# A headless Service for scrapes and for kubectl port-forward service/outbox-relay 9290. It includes pods that are
+# not ready, whose metrics matter most.
 apiVersion: v1
 kind: Service
 metadata:

@@ -67,6 +67,21 @@ func TestUnits(t *testing.T) {
 	}
 }
 
+func TestUnitsAvoidKnownPitfalls(t *testing.T) {
+	t.Parallel()
+	for _, file := range units(t) {
+		name := filepath.Base(file)
+		for pattern, why := range map[string]string{
+			`(?m)^ProcSubset=pid`: "it hides /proc/stat, and with it process_start_time_seconds, which alerts use",
+			`(?m)^\w+=.*%d`:       "it requires systemd 251",
+		} {
+			if line := regexp.MustCompile(pattern).FindString(read(t, "deploy/systemd/"+name)); line != "" {
+				t.Errorf("%s has %s: %s", name, line, why)
+			}
+		}
+	}
+}
+
 // notifications is the socket that systemd would read.
 type notifications struct {
 	*net.UnixConn

@@ -6,13 +6,14 @@
 #   kubectl create secret generic outbox-relay --from-file=database-password=relay.txt
 #   kubectl create secret generic outbox-pruner --from-file=database-password=pruner.txt
 
+# No image is published yet: build one, and set repository and tag.
 image:
   repository: ghcr.io/outbox-relay/outbox-relay
   tag: "" # the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# One reads the slot; a second waits for it to become free, and is never ready until then.
+# A second replica is a standby relay. It is not ready until it takes over.
 replicas: 1
 
 # Options of the relay. A Secret's files are in /run/secrets/outbox-relay.
@@ -28,8 +29,17 @@ relay:
   # topic.creation.default.partitions: 12
   # topic.creation.default.replication.factor: 3
   log.format: json
-# Secret with the files; it must exist.
+# Name of an existing Secret with the password files.
 relaySecret: outbox-relay
+
+# The identity of the relay's and the pruner's pods. Without a name or create, it is the namespace's default account.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {} # for MSK IAM on EKS: eks.amazonaws.com/role-arn
+# Environment of the relay, for example [{name: AWS_REGION, value: eu-west-1}].
+env: []
+envFrom: []
 
 resources:
   requests: { cpu: 50m, memory: 64Mi }
@@ -52,7 +62,7 @@ serviceMonitor:
 pruner:
   enabled: false
   schedule: "17 3 * * *"
-  # Secret with the files; it must exist.
+  # Name of an existing Secret with the password files.
   secret: outbox-pruner
   options:
     database.url: postgres://outbox_pruner@postgres:5432/shop?sslmode=require
@@ -62,6 +72,8 @@ pruner:
     table.include.list: public.outbox
     retention: 168h
     log.format: json
+  env: []
+  envFrom: []
   resources:
     requests: { cpu: 50m, memory: 32Mi }
     limits: { memory: 128Mi }

@@ -66,6 +66,7 @@ type manifests struct {
 	deployment appsv1.Deployment
 	cronJob    batchv1.CronJob
 	service    corev1.Service
+	account    corev1.ServiceAccount
 	budget     policyv1.PodDisruptionBudget
 	policy     networkingv1.NetworkPolicy
 	monitor    monitoringv1.ServiceMonitor
@@ -85,7 +86,7 @@ func decode(t *testing.T, objects []string) *manifests {
 		var config corev1.ConfigMap
 		object := map[string]any{
 			"Deployment": &m.deployment, "CronJob": &m.cronJob, "Service": &m.service, "ConfigMap": &config, "PodDisruptionBudget": &m.budget,
-			"NetworkPolicy": &m.policy, "ServiceMonitor": &m.monitor, "PrometheusRule": &m.rule,
+			"NetworkPolicy": &m.policy, "ServiceMonitor": &m.monitor, "PrometheusRule": &m.rule, "ServiceAccount": &m.account,
 		}[head.Kind]
 		if err := yaml.UnmarshalStrict([]byte(text), object); err != nil {
 			t.Errorf("%s: %v", head.Kind, err)

@@ -7,10 +7,37 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
-{{- /* Options as lines of a -config file, sorted by name. Helm reads a number as a float, and would print a large one as 1.048576e+07. */ -}}
+{{- define "outbox-relay.serviceAccount" -}}
+{{- if (.Values.serviceAccount).name }}{{ .Values.serviceAccount.name }}
+{{- else if (.Values.serviceAccount).create }}{{ .Release.Name }}-outbox-relay
+{{- else }}default
+{{- end }}
+{{- end }}
+
+{{- /* Copies .options into .flat under dotted names. Nested keys, which --set produces, override dotted ones. */ -}}
+{{- define "outbox-relay.flatten" -}}
+{{- range $name, $value := .options }}
+  {{- if not (or (kindIs "map" $value) (kindIs "invalid" $value)) }}
+    {{- $_ := set $.flat (print $.prefix $name) $value }}
+  {{- end }}
+{{- end }}
+{{- range $name, $value := .options }}
+  {{- if kindIs "map" $value }}
+    {{- include "outbox-relay.flatten" (dict "flat" $.flat "prefix" (print $.prefix $name ".") "options" $value) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Options as lines of a -config file, sorted by name. toJson keeps large numbers out of exponent notation. */ -}}
 {{- define "outbox-relay.options" -}}
-{{- range $name, $value := . }}
-{{ $name }}={{ if kindIs "float64" $value }}{{ printf "%.0f" $value }}{{ else }}{{ $value }}{{ end }}
+{{- $flat := dict }}
+{{- include "outbox-relay.flatten" (dict "flat" $flat "prefix" "" "options" .) }}
+{{- range $name, $value := $flat }}
+  {{- $text := toJson $value }}
+  {{- if kindIs "slice" $value }}{{ $text = join "," $value }}{{ end }}
+  {{- if kindIs "string" $value }}{{ $text = trim $value }}{{ end }}
+  {{- if contains "\n" $text }}{{ fail (printf "option %s has several lines; write it on one line" $name) }}{{ end }}
+{{ $name }}={{ $text }}
 {{- end }}
 {{- end }}
 

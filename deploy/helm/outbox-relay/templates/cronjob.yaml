@@ -23,6 +23,7 @@ spec:
             app.kubernetes.io/component: pruner
         spec:
           restartPolicy: Never
+          serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext: {{- include "outbox-relay.podSecurity" . | nindent 12 }}
@@ -35,6 +36,12 @@ spec:
               imagePullPolicy: {{ .Values.image.pullPolicy }}
               command: [/usr/local/bin/outbox-pruner]
               args: ["-config=/etc/outbox-pruner/outbox-pruner.conf", "-once"]
+              {{- with .Values.pruner.env }}
+              env: {{- toYaml . | nindent 16 }}
+              {{- end }}
+              {{- with .Values.pruner.envFrom }}
+              envFrom: {{- toYaml . | nindent 16 }}
+              {{- end }}
               resources: {{- toYaml .Values.pruner.resources | nindent 16 }}
               securityContext: {{- include "outbox-relay.containerSecurity" . | nindent 16 }}
               volumeMounts:

@@ -6,7 +6,7 @@ metadata:
     app.kubernetes.io/component: relay
 spec:
   replicas: {{ .Values.replicas }}
-  # The old pod goes before the new one comes: two would wait for each other.
+  # A rolling update would never finish: the new pod is not ready while the old one holds the slot.
   strategy:
     type: Recreate
   selector:
@@ -22,6 +22,7 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext: {{- include "outbox-relay.podSecurity" . | nindent 8 }}
@@ -46,6 +47,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
+          {{- with .Values.env }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          {{- with .Values.envFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- include "outbox-relay.containerSecurity" . | nindent 12 }}
           volumeMounts:

@@ -5,7 +5,8 @@ metadata:
   name: {{ .Release.Name }}-outbox-relay
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  # A standby relay is never ready, so a lower value would block node drains.
+  maxUnavailable: 100%
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "outbox-relay.labels" . | nindent 6 }}
