@@ -48,6 +48,8 @@ func run(ctx context.Context, p daemon.Process) error {
 		return s.runCheck(ctx, p)
 	case s.resend.where != "":
 		return s.runResend(ctx, p)
+	case s.verify.where != "":
+		return s.runVerify(ctx, p, set)
 	}
 	return serve(ctx, p, s, set)
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/logging"
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/relay"
+	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/verify"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -29,12 +31,9 @@ type resending struct {
 	confirmed bool
 }
 
-// resentHeader tells consumers of an event that it was sent again on purpose.
-const resentHeader = "__outbox_relay.resent"
-
 func (r *resending) declare(g *options.Group) {
-	g.String(&r.where, "resend", "", "send events of the table again, and exit: a `condition` in SQL, such as aggregatetype = 'Order', or true for all", options.NotEmpty())
-	options.Parsed(g, &r.prefix, "resend.topic.prefix", "", "`prefix` for the topics of the events that are sent again", topicPart)
+	g.String(&r.where, "resend", "", "resend the rows that match an SQL `condition` (true for all), and exit", options.NotEmpty())
+	options.Parsed(g, &r.prefix, "resend.topic.prefix", "", "`prefix` for the topics of resent events", topicPart)
 	g.Bool(&r.confirmed, "resend.confirm", false, "do not ask for confirmation")
 }
 
@@ -43,7 +42,7 @@ func topicPart(text string) (string, error) { return text, schema.CheckTopicName
 // checkResend refuses what no table has.
 func (s *settings) checkResend() error {
 	if s.resend.where != "" && s.relay.Replication.Tables.None {
-		return errors.New("resend: reads tables; messages of pg_logical_emit_message are only in the WAL")
+		return errors.New("resend: requires an outbox table; messages from pg_logical_emit_message exist only in the WAL")
 	}
 	return nil
 }
@@ -75,7 +74,7 @@ func (r *resending) transforms() string {
 		return ""
 	}
 	return router.FormatTransforms(
-		map[string]string{"type": "InsertHeader", "header": resentHeader, "value.literal": "true"},
+		map[string]string{"type": "InsertHeader", "header": verify.ResentHeader, "value.literal": "true"},
 		map[string]string{"type": "RegexRouter", "regex": "(.*)", "replacement": r.prefix + "$1"})
 }
 
@@ -89,7 +88,7 @@ func (s *settings) confirmResend(ctx context.Context, p daemon.Process, topics m
 	if len(topics) == 0 || s.resend.confirmed {
 		return nil
 	}
-	if !ask(ctx, "Send them again? (yes/no) ") {
+	if !ask(ctx, "Resend them? (yes/no) ") {
 		return daemon.Configuration(errUnconfirmed)
 	}
 	return nil
@@ -97,10 +96,10 @@ func (s *settings) confirmResend(ctx context.Context, p daemon.Process, topics m
 
 func (s *settings) describeResend(topics map[string]int) string {
 	if len(topics) == 0 {
-		return "No row fits the condition: there is nothing to send again.\n"
+		return "No row matches the condition, so there is nothing to resend.\n"
 	}
 	var b strings.Builder
-	b.WriteString("Events to send again, by topic:\n")
+	b.WriteString("Events to resend, by topic:\n")
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		name := topic
 		if topic == "" {
@@ -108,16 +107,24 @@ func (s *settings) describeResend(topics map[string]int) string {
 		}
 		fmt.Fprintf(&b, "%10d  %s\n", topics[topic], name)
 	}
-	order := s.relay.Replication.Selection.OrderBy
-	if order == "" {
-		b.WriteString("They are sent as the table stores them, which may not be the order of their commits. To sort them, add -snapshot.order.by COLUMNS.\n")
-	} else {
-		fmt.Fprintf(&b, "They are sent in the order of %s.\n", order)
-	}
+	b.WriteString(s.describeResendOrder())
 	if s.resend.prefix == "" {
-		b.WriteString("They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + resentHeader + ".\n")
+		b.WriteString("They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + verify.ResentHeader + ".\n")
 	}
 	return b.String()
+}
+
+func (s *settings) describeResendOrder() string {
+	const unordered = "are sent in storage order, which may differ from commit order. To sort them, add -snapshot.order.by COLUMNS.\n"
+	position := replication.Quote(s.polling.Position)
+	switch order := s.relay.Replication.Selection.OrderBy; order {
+	case "":
+		return "They are sorted by " + position + " if the table has that serial or identity column. Rows without a position " + unordered
+	case position:
+		return "They are sent in the order of " + order + ". Rows older than that column all have position 0 and " + unordered
+	default:
+		return "They are sent in the order of " + order + ".\n"
+	}
 }
 
 // ask puts a question to the terminal. Anything but yes is a no: another answer, none before ctx is

@@ -38,6 +38,7 @@ type settings struct {
 	imported  imported
 	check     checking
 	resend    resending
+	verify    verifyOptions
 }
 
 // common are the options that -help shows.
@@ -47,7 +48,7 @@ var common = []string{
 	"table.fields.additional.placement", "route.by.field", "route.topic.regex", "route.topic.replacement", "table.expand.json.payload",
 	"key.converter", "value.converter",
 	"bootstrap.servers", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
-	"topic.creation.enable", "topic.creation.default.partitions", "errors.tolerance", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend",
+	"topic.creation.enable", "topic.creation.default.partitions", "errors.tolerance", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend", "verify",
 	"web.listen-address", "log.level", "check", "print-ddl", "config.print", "config", "help", "version",
 }
 
@@ -89,7 +90,8 @@ func declare() (*options.Set, *settings) {
 	s.declareSecurity(set.Group("Kafka"))
 	s.declareTopics(set.Group("Topics"))
 	s.declareErrors(set.Group("Error handling"))
-	s.resend.declare(set.Group("Resending"))
+	s.verify.declare(set.Group("Verifying and resending"))
+	s.resend.declare(set.Group("Verifying and resending"))
 	s.declareLimits(set.Group("Limits"))
 	s.declareOperation(set.Group("Operation"))
 	s.otel.declare(set.Group("OpenTelemetry"))
@@ -109,6 +111,7 @@ func declare() (*options.Set, *settings) {
 	set.Rule(s.imported.checkStrict)
 	set.Rule(s.checkDropSlot)
 	set.Rule(s.checkErrors, "errors.deadletterqueue.topic.name")
+	set.Rule(s.checkVerify, "table.include.list")
 	set.Rule(s.checkResend, "table.include.list")
 	set.Rule(s.unlessPrinting(func() error { return s.kafka.Validate() }), "bootstrap.servers")
 	set.Rule(s.unlessPrinting(s.database.Check))

@@ -27,3 +27,6 @@ func (c *Config) dialReader(ctx context.Context, addr string) (kafkaread.Conn, e
 	}
 	return kafkaread.Conn{Broker: opened.broker, Close: opened.close}, nil
 }
+
+// PartitionOf returns the partition to which a Producer sends a record with a non-null key.
+func PartitionOf(key []byte, partitions int) int32 { return partitionOf(key, partitions) }

@@ -52,6 +52,7 @@ func TestTakeover(t *testing.T) {
 			m.startDebezium(t)
 			stopLoad := m.write(t)
 			m.awaitRows(t, phaseRows)
+			m.verifyRecords(t)
 			m.endDebezium(t, tt.how)
 
 			relay := m.startRelay(t)

@@ -130,7 +130,7 @@ func TestSendingAgainIsStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Send(t, syscall.SIGINT)
-	p.MustEnd(t, exitRestart, "0 of 1 events were sent again")
+	p.MustEnd(t, exitRestart, "0 of 1 events were resent")
 }
 
 // TestPartitionedTableIsPolled and sends its events again: those that the relay has not sent yet are left to it.
@@ -152,7 +152,7 @@ func TestPartitionedTableIsPolled(t *testing.T) {
 	late := r.insert(t, "a")
 	again := r.launch(t, "-resend", "true -- all", "-resend.confirm") // without -mode: the progress table knows
 	again.MustEnd(t, 0)
-	if want := `in the order of "position"`; !strings.Contains(again.Stdout(), want) {
+	if want := `in the order of "position". Rows older than that column`; !strings.Contains(again.Stdout(), want) {
 		t.Errorf("no %q in:\n%s", want, again.Stdout())
 	}
 	for _, id := range r.resent(t, len(rows), r.topics()...) {

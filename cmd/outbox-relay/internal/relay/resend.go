@@ -61,9 +61,9 @@ func (r *Relay) Resend(ctx context.Context, confirm func(topics map[string]int) 
 	result, err := r.runSession(ctx, replay)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%d of %d events were sent again, and the next start begins with the first: %w", result.acked, total, err)
+		return fmt.Errorf("%d of %d events were resent; running -resend again starts over: %w", result.acked, total, err)
 	case !replay.Complete():
-		return fmt.Errorf("%d of %d events were sent again, the last with the id %q, and the next start begins with the first: %w", result.acked, total, result.lastID, context.Cause(ctx))
+		return fmt.Errorf("%d of %d events were resent, up to id %q; running -resend again starts over: %w", result.acked, total, result.lastID, context.Cause(ctx))
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (r *Relay) count(ctx context.Context, snap *start.Snapshot) (topics map[str
 	countByTopic(q, topics)
 	total, _ = q.Counts()
 	if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
-		err = replication.Configuration.Problem("condition", "%w; see the condition and the order that were given", err)
+		err = replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
 	}
 	return topics, total, err
 }
@@ -110,7 +110,7 @@ const patience = 3 * time.Second
 // awaitStream waits until the relay that streams has sent what the snapshot has. Otherwise an
 // event could come here before its turn, and before older ones of its key.
 func (r *Relay) awaitStream(ctx context.Context, snap *start.Snapshot) error {
-	behind := logging.NewRepeated(r.cfg.Log, "waiting for the relay that streams, which must send these events first", "the relay that streams has sent them")
+	behind := logging.NewRepeated(r.cfg.Log, "waiting for the running relay to deliver these events first", "the running relay has caught up")
 	for began := time.Now(); ; {
 		past, err := snap.Streamed(ctx, r.cfg.Replication.Slot)
 		if err != nil {

@@ -1,0 +1,43 @@
+package pipeline
+
+import (
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// RowRouter turns the rows of one table into records as a Handler does, without queueing them.
+type RowRouter struct {
+	options *Options
+	table   *table
+	nowMs   int64
+	record  router.Record
+}
+
+// NewRowRouter plans the routing of a table.
+func (o *Options) NewRowRouter(rel *schema.Relation) (*RowRouter, error) {
+	t, err := o.bindTable(rel)
+	if err != nil {
+		return nil, err
+	}
+	return &RowRouter{options: o, table: t, nowMs: time.Now().UnixMilli()}, nil
+}
+
+// KeyColumn returns the column that becomes the record's key.
+func (r *RowRouter) KeyColumn() *schema.Column { return &r.table.rel.Columns[r.table.keyColumn] }
+
+// Route returns the text of a row's id and key, and its record, which is nil if a Handler would
+// reject the row. All three are valid until the next call.
+func (r *RowRouter) Route(values []schema.Datum) (id, key []byte, rec *router.Record) {
+	t := r.table
+	values = t.project(values, &t.newRow)
+	id, key = columnText(values, t.idColumn), columnText(values, t.keyColumn)
+	if err := t.plan.Route(values, r.nowMs, &r.record); err != nil {
+		return id, key, nil
+	}
+	if _, err := r.options.postprocess(&r.record); err != nil {
+		return id, key, nil
+	}
+	return id, key, &r.record
+}

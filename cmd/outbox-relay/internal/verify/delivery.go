@@ -1,0 +1,129 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// SQL conditions for Row.Pending.
+const (
+	nonePending = "false"
+	allPending  = "true"
+)
+
+const deliveryPollInterval = 200 * time.Millisecond
+
+// delivery is how far the relay has come with the snapshot's rows.
+type delivery struct {
+	pending string // SQL condition for the rows that it may still deliver
+	running bool   // waiting can help
+}
+
+// AwaitDelivery implements Source. It uses a second connection, because the snapshot's is busy and
+// cannot see the progress table change.
+func (d *Database) AwaitDelivery(ctx context.Context) (err error) {
+	mode, err := polling.ModeOf(ctx, *d.cfg.Polling)
+	if err != nil {
+		return err
+	}
+	conn, err := d.cfg.Replication.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, replication.CloseSQL(conn)) }()
+	check := d.slotDelivery
+	if mode == polling.Polls {
+		check = (&pollingBacklog{Database: d, ranges: map[*sourceTable]positionRange{}}).delivery
+	}
+	for deadline := time.Now().Add(d.cfg.Wait); ; {
+		var state delivery
+		err := pgsession.Do(ctx, conn, func(tx pgx.Tx) (err error) {
+			state, err = check(ctx, tx)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("query the relay's progress: %w", err)
+		}
+		d.pending = state.pending
+		if state.pending == nonePending || !state.running || time.Now().After(deadline) {
+			return nil
+		}
+		if err := backoff.Sleep(ctx, deliveryPollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+const slotDeliverySQL = `SELECT active, coalesce(confirmed_flush_lsn >= $3::text::pg_lsn, false), coalesce(catalog_xmin::text, ''),
+		EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $2)
+	FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND database = current_database() AND wal_status IS DISTINCT FROM 'lost'`
+
+func (d *Database) slotDelivery(ctx context.Context, tx pgx.Tx) (delivery, error) {
+	slot := d.cfg.Replication.Slot
+	var active, passed, inSnapshot bool
+	var horizon string
+	err := tx.QueryRow(ctx, slotDeliverySQL, slot, start.MarkerName(slot), d.snapshot.LSN().String()).Scan(&active, &passed, &horizon, &inSnapshot)
+	switch lost := errors.Is(err, pgx.ErrNoRows); {
+	case lost && d.cfg.Recover:
+		return delivery{pending: allPending}, nil
+	case lost:
+		return delivery{pending: nonePending}, nil
+	case err != nil:
+		return delivery{}, err
+	case inSnapshot || horizon == "":
+		return delivery{pending: allPending, running: true}, nil
+	case passed:
+		return delivery{pending: nonePending}, nil
+	}
+	// A slot never again decodes a transaction that is older than its catalog_xmin.
+	return delivery{pending: "age(xmin) <= age(" + replication.Literal(horizon) + "::xid)", running: active}, nil
+}
+
+// pollingBacklog follows the rows that were undelivered at the first check.
+type pollingBacklog struct {
+	*Database
+	ranges map[*sourceTable]positionRange
+}
+
+// positionRange is empty if first is above last.
+type positionRange struct {
+	first int64
+	last  int64
+}
+
+func (b *pollingBacklog) delivery(ctx context.Context, tx pgx.Tx) (delivery, error) {
+	cfg := b.cfg.Polling
+	undelivered := "NOT (" + cfg.Delivered() + ")"
+	state := delivery{pending: nonePending}
+	for _, t := range b.tables {
+		left, known := b.ranges[t]
+		if !known {
+			left = positionRange{first: math.MinInt64, last: math.MaxInt64}
+		}
+		sql := fmt.Sprintf("SELECT coalesce(min(%[1]s), 1), coalesce(max(%[1]s), 0) FROM %[2]s WHERE %[1]s BETWEEN $1::int8 AND $2::int8 AND %[3]s",
+			replication.Quote(cfg.Position), t.from, undelivered)
+		if err := tx.QueryRow(ctx, sql, left.first, left.last).Scan(&left.first, &left.last); err != nil {
+			return state, err
+		}
+		if b.ranges[t] = left; left.first <= left.last {
+			state.pending = undelivered
+		}
+	}
+	var fresh bool // the rows from before the setup may still follow in a snapshot
+	err := tx.QueryRow(ctx, "SELECT bool_or(lease_until > now()), bool_or(fresh) FROM "+cfg.Progress.SQL()+" WHERE name = $1", cfg.Name).Scan(&state.running, &fresh)
+	if fresh {
+		state.pending = allPending
+	}
+	return state, err
+}

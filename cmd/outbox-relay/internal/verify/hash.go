@@ -1,0 +1,100 @@
+package verify
+
+import (
+	"bytes"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// ResentHeader marks the records that -resend writes.
+const ResentHeader = "__outbox_relay.resent"
+
+// volatileHeader reports whether a header depends on the process that sent the record, not only on the row.
+func volatileHeader(name string) bool {
+	switch name {
+	case ResentHeader, "__debezium.context.runId", "__debezium.oldkey", "traceparent", "tracestate", "baggage":
+		return true
+	}
+	return false
+}
+
+// hasher has a random seed, so a collision does not recur in the next audit.
+type hasher struct {
+	seed                maphash.Seed
+	ignoreValueSchemaID bool
+}
+
+func newHasher(ignoreValueSchemaID bool) hasher {
+	return hasher{seed: maphash.MakeSeed(), ignoreValueSchemaID: ignoreValueSchemaID}
+}
+
+// chain extends a hash by one field. Null differs from empty.
+func (h hasher) chain(sum uint64, field []byte) uint64 {
+	pair := [2]uint64{sum}
+	if field != nil {
+		pair[1] = maphash.Bytes(h.seed, field) | 1
+	}
+	return maphash.Comparable(h.seed, pair)
+}
+
+// id ignores JSON quotes, so that another header converter makes events different rather than missing.
+func (h hasher) id(header []byte) uint64 { return maphash.Bytes(h.seed, bytes.Trim(header, `"`)) }
+
+func (h hasher) key(t *topic, key []byte) uint64 { return h.chain(uint64(t.anyPartition), key) }
+
+func (h hasher) value(value []byte) uint64 {
+	if h.ignoreValueSchemaID && len(value) >= schema.FrameSize {
+		value = value[schema.FrameSize:]
+	}
+	return h.chain(0, value)
+}
+
+func (h hasher) content(rec *router.Record) uint32 {
+	sum := h.chain(h.value(rec.Value), rec.Key)
+	for _, header := range rec.Headers {
+		if !volatileHeader(header.Key) {
+			sum = h.chain(sum^maphash.String(h.seed, header.Key), header.Value)
+		}
+	}
+	return uint32(sum)
+}
+
+// digest has a hash for each part of a record, by the part's name in the report.
+type digest map[string]uint64
+
+func (h hasher) digest(rec *router.Record) digest {
+	d := digest{"key": h.chain(0, rec.Key), "value": h.value(rec.Value)}
+	for _, header := range rec.Headers {
+		if !volatileHeader(header.Key) {
+			part := fmt.Sprintf("header %q", header.Key)
+			d[part] = h.chain(d[part], header.Value)
+		}
+	}
+	return d
+}
+
+// differingParts compares two records whose content hashes differ.
+func differingParts(row, kafka digest) []string {
+	var parts []string
+	for _, part := range slices.Sorted(maps.Keys(row)) {
+		if sum, ok := kafka[part]; !ok {
+			parts = append(parts, part+" (not in Kafka)")
+		} else if sum != row[part] {
+			parts = append(parts, part)
+		}
+	}
+	for _, part := range slices.Sorted(maps.Keys(kafka)) {
+		if _, ok := row[part]; !ok {
+			parts = append(parts, part+" (only in Kafka)")
+		}
+	}
+	if len(parts) == 0 {
+		return []string{"header order"}
+	}
+	return parts
+}

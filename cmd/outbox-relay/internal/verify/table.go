@@ -1,0 +1,105 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Table describes how the rows of an outbox table are ordered. Columns are quoted SQL, or empty if
+// the table has no such column.
+type Table struct {
+	Name           string // schema.table
+	OneOfSeveral   bool
+	Order          Order
+	OrderBy        string // -snapshot.order.by
+	KeyColumn      string
+	PositionColumn string
+	TimeColumn     string
+}
+
+// insertOrder approximates the order of insertion from system columns.
+const insertOrder = "age(xmin) DESC, cmin::text::bigint, ctid"
+
+// orderBy is the best known order for sending the rows.
+func (t *Table) orderBy() string {
+	if t.OrderBy != "" {
+		return t.OrderBy
+	}
+	terms := []string{t.TimeColumn, insertOrder}
+	if t.PositionColumn != "" {
+		terms = slices.Insert(terms, 0, t.PositionColumn+" NULLS FIRST")
+	}
+	return strings.Join(slices.DeleteFunc(terms, func(term string) bool { return term == "" }), ", ")
+}
+
+func (t *Table) rankSQL() string {
+	switch {
+	case t.OrderBy != "":
+		return "rank() OVER (ORDER BY " + t.OrderBy + "\n)" // the order may end in a comment
+	case t.PositionColumn != "":
+		return "coalesce(" + t.PositionColumn + ", 0)"
+	}
+	return "-age(xmin)::int8"
+}
+
+// createdSQL is 0 for a time that cannot be the time of an insert, such as NULL or tomorrow.
+func (t *Table) createdSQL() string {
+	if t.TimeColumn == "" {
+		return "0"
+	}
+	return fmt.Sprintf("CASE WHEN %[1]s BETWEEN 'epoch' AND now() + '1 hour' THEN floor(date_part('epoch', %[1]s))::int8 ELSE 0 END", t.TimeColumn)
+}
+
+// creationTimeName matches the usual names of an insert time. Other timestamps, such as processed_at,
+// can be later than the record and would prove nothing.
+var creationTimeName = regexp.MustCompile(`(?i)^((created|inserted|occurred)_?(at|on)?|timestamp)$`)
+
+// findTimeColumn returns the named column, or else the first with a usual name.
+func findTimeColumn(rel *schema.Relation, named string) (string, error) {
+	for _, c := range rel.Columns {
+		if c.TypeOID == pgtype.TimestamptzOID && (c.Name == named || named == "" && creationTimeName.MatchString(c.Name)) {
+			return replication.Quote(c.Name), nil
+		}
+	}
+	if named != "" {
+		return "", replication.Configuration.Problem("table_columns", "verify.time.column: table %s has no timestamptz column %q", rel, named)
+	}
+	return "", nil
+}
+
+// orderFactsSQL asks whether a column is numbered by an uncached sequence, and whether xmin is
+// unreliable because rows were updated. A standby has no statistics about updates.
+const orderFactsSQL = `SELECT
+	EXISTS (SELECT FROM pg_catalog.pg_attribute a
+		JOIN pg_catalog.pg_depend d ON d.refobjid = a.attrelid AND d.refobjsubid = a.attnum AND d.classid = 'pg_catalog.pg_class'::regclass
+		JOIN pg_catalog.pg_sequence s ON s.seqrelid = d.objid
+		WHERE a.attrelid = $1::oid AND a.attname = $2 AND a.atttypid = ANY ('{int2,int4,int8}'::regtype[]) AND s.seqcache = 1 AND s.seqincrement = 1),
+	pg_is_in_recovery() OR pg_stat_get_tuples_updated($1::oid) > 0
+		OR EXISTS (SELECT FROM pg_catalog.pg_partition_tree($1::oid) WHERE pg_stat_get_tuples_updated(relid) > 0)`
+
+// findOrder sets Order and PositionColumn.
+func (t *Table) findOrder(ctx context.Context, conn *pgx.Conn, oid uint32, position string) error {
+	var numbered, updated bool
+	if err := conn.QueryRow(ctx, orderFactsSQL, oid, position).Scan(&numbered, &updated); err != nil {
+		return fmt.Errorf("inspect table %s: %w", t.Name, err)
+	}
+	if numbered {
+		t.PositionColumn = replication.Quote(position)
+	}
+	switch {
+	case numbered || t.OrderBy != "":
+		t.Order = DeclaredOrder
+	case !updated:
+		t.Order = TransactionOrder
+	}
+	return nil
+}
