@@ -115,6 +115,15 @@ groups:
           description: Consumers do not receive these events. Later events of the same key are still delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
+      - alert: OutboxRelaySchemaLost
+        expr: sum by (slot) (increase(outbox_relay_schema_registry_requests_total{result="lost"}[15m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The schema registry lost a schema that slot {{ $labels.slot }} uses
+          description: Consumers may be unable to decode records that are already in Kafka.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayschemalost
+
       - alert: OutboxRelayReconnecting
         expr: sum by (slot, reason) (increase(outbox_relay_reconnects_total[15m])) > 5
         labels:

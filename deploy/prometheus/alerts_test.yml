@@ -217,6 +217,22 @@ tests:
               description: Consumers do not receive these events. Later events of the same key are still delivered.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
+  - name: the schema registry loses a schema
+    interval: 1m
+    input_series:
+      - { series: 'outbox_relay_schema_registry_requests_total{slot="s", result="lost"}', values: "0x10 1x40" }
+      - { series: 'outbox_relay_schema_registry_requests_total{slot="s", result="registered"}', values: "0+1x50" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: OutboxRelaySchemaLost }
+      - eval_time: 15m
+        alertname: OutboxRelaySchemaLost
+        exp_alerts:
+          - exp_labels: { severity: critical, slot: s }
+            exp_annotations:
+              summary: The schema registry lost a schema that slot s uses
+              description: Consumers may be unable to decode records that are already in Kafka.
+              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayschemalost
+
   - name: the connection to PostgreSQL breaks every minute
     interval: 1m
     input_series:
