@@ -79,7 +79,7 @@ func (t *Tracker) Commit(end uint64) {
 		panic(fmt.Sprintf("offsets: Commit(%X) without Begin after transaction %d", end, t.begun))
 	}
 	if end < t.last {
-		panic(fmt.Sprintf("offsets: transaction %d ends at %X, behind %X", t.begun, end, t.last))
+		panic(fmt.Sprintf("offsets: transaction %d ends at %X, before %X", t.begun, end, t.last))
 	}
 	t.last = end
 	t.newest().end = end

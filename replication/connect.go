@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"regexp"
 	"slices"
@@ -15,9 +14,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 )
 
 // Config is what a session needs to know. Durations of zero take the defaults
@@ -39,6 +38,11 @@ type Config struct {
 	Messages Prefixes // which messages of pg_logical_emit_message are events
 	Shard    Shard    // set by Divide
 
+	// MaxRowBytes, if set, replaces the largest values of a larger row with placeholders, which
+	// package router rejects. Leave it 0 if the Handler reads values itself: a row above
+	// 128 MB is then an error.
+	MaxRowBytes int
+
 	StatusInterval time.Duration // status.update.interval.ms; default 10 s
 	Silence        time.Duration // how long the server may say nothing before it is looked at from outside; default 10 s
 }
@@ -49,10 +53,10 @@ var slotName = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
 func (c *Config) Validate() error {
 	var errs []error
 	if !slotName.MatchString(c.Slot) {
-		errs = append(errs, fmt.Errorf("slot.name: %q is no slot name; PostgreSQL allows 1 to 63 of a-z, 0-9 and _", c.Slot))
+		errs = append(errs, fmt.Errorf("slot.name: %q is not a valid slot name; use 1 to 63 characters from a-z, 0-9 and _", c.Slot))
 	}
 	if c.Publication == "" || len(c.Publication) > 63 {
-		errs = append(errs, fmt.Errorf("publication.name: %q is no publication name; it has 1 to 63 bytes", c.Publication))
+		errs = append(errs, fmt.Errorf("publication.name: %q is not a valid publication name; use 1 to 63 bytes", c.Publication))
 	}
 	errs = append(errs, c.Tables.Validate(), c.Messages.validate(), c.validateShard())
 	return errors.Join(errs...)
@@ -102,7 +106,7 @@ func onlyPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	if conn.ParameterStatus("in_hot_standby") != "on" {
 		return nil
 	}
-	return &Problem{Transient, "standby", errors.New("it is a standby, and the slot that counts is the primary's; to read the WAL from a standby on purpose, put target_session_attrs=standby into the connection string")}
+	return &Problem{Transient, "standby", errors.New("the server is a standby, and the relay reads from the primary; to decode on a standby instead, add target_session_attrs=standby to the connection string")}
 }
 
 // Dial opens an ordinary connection and pins its session settings. Behind a proxy it leaves
@@ -112,6 +116,7 @@ func (c *Config) Dial(ctx context.Context) (*pgx.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows := rowlimit.Install(&config.Config, c.MaxRowBytes)
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, connectError(config, err)
@@ -122,6 +127,7 @@ func (c *Config) Dial(ctx context.Context) (*pgx.Conn, error) {
 		CloseSQL(conn) //nolint:errcheck // the first error is the cause
 		return nil, connectError(config, err)
 	}
+	rows.Attach(conn.PgConn())
 	return conn, nil
 }
 
@@ -142,12 +148,14 @@ func (l *Link) connectReplication(ctx context.Context) error {
 		w = newWire(conn)
 		return w, nil
 	}
-	config.BuildFrontend = func(in io.Reader, out io.Writer) *pgproto3.Frontend { return w.feed.frontend(in, out) }
+	rows := rowlimit.Install(&config.Config, 0)
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
 	if err != nil {
 		return connectError(config, err)
 	}
 	l.conn, l.wire = conn, w
+	w.rows = rows.Reader
+	w.rows.Limit = cmp.Or(l.cfg.MaxRowBytes, maxMessage)
 
 	// A pooler connects to the server only now, so login errors can still occur.
 	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
@@ -168,7 +176,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	err = fmt.Errorf("connect to PostgreSQL as %s, database %s: %w", config.User, cmp.Or(config.Database, config.User), attempts{err})
 	if Reason(err) == "privilege" {
 		return &Remedy{Err: err, SQL: []string{"ALTER ROLE " + Quote(config.User) + " REPLICATION"},
-			Then: "start again (on managed services: grant its replication role instead)"}
+			Then: "restart the relay (on a managed service, grant its replication role instead)"}
 	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
@@ -227,7 +235,7 @@ func connectHint(config *pgx.ConnConfig, err error) string {
 	case "tls":
 		return tlsHint(config, err)
 	case "no_database":
-		return "; name yours in -database.url, or with -database.dbname"
+		return "; set the database name in -database.url or with -database.dbname"
 	}
 	return ""
 }
@@ -253,18 +261,18 @@ func authHint(config *pgx.ConnConfig, err error) string {
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
 	switch {
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
-		return fmt.Sprintf("; create the role %q, or name another by -database.user or in -database.url", config.User)
+		return fmt.Sprintf("; create the role %q, or set another with -database.user or in -database.url", config.User)
 	case strings.Contains(pg.Message, "client certificate"), strings.Contains(pg.Message, "certificate authentication failed"):
-		return fmt.Sprintf("; give -database.sslcert and -database.sslkey: a certificate of an authority in the server's ssl_ca_file, for the role %q", config.User)
+		return fmt.Sprintf("; set -database.sslcert and -database.sslkey to a certificate for role %q, signed by a CA in the server's ssl_ca_file", config.User)
 	case strings.Contains(pg.Message, "no encryption"), strings.Contains(pg.Message, "SSL off"):
-		return "; pg_hba.conf may want TLS: try -database.sslmode verify-full; else add to it: " + line
+		return "; pg_hba.conf may require TLS: try -database.sslmode verify-full, or add this line to it:\n\t" + line
 	case strings.Contains(pg.Message, "pg_hba.conf"):
-		return "; add to it: " + line
+		return "; add this line to pg_hba.conf:\n\t" + line
 	}
 	if config.Password == "" {
-		return "; no password was given: -database.password.file or PGPASSWORD has one; or add to pg_hba.conf: " + line
+		return "; no password was given: set -database.password.file or PGPASSWORD, and check that pg_hba.conf has a line such as:\n\t" + line
 	}
-	return "; check the password, and whether pg_hba.conf has a line such as: " + line
+	return "; check the password, and that pg_hba.conf has a line such as:\n\t" + line
 }
 
 func tlsHint(config *pgx.ConnConfig, err error) string {
@@ -273,15 +281,15 @@ func tlsHint(config *pgx.ConnConfig, err error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &hostname):
-		return fmt.Sprintf("; reach the server by a name in its certificate (-database.hostname, now %q), or compare only the authority: -database.sslmode verify-ca", config.Host)
+		return fmt.Sprintf("; use a host name from the server's certificate (-database.hostname, now %q), or verify only the CA with -database.sslmode verify-ca", config.Host)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "; renew the server's certificate or its authority's (-database.sslrootcert), or set this machine's clock"
+		return "; renew the server certificate or the CA certificate (-database.sslrootcert), or correct this machine's clock"
 	case errors.As(err, &unknown):
-		return "; name a PEM file with the authority that signed the server's certificate: -database.sslrootcert"
+		return "; set -database.sslrootcert to the CA certificate that signed the server's certificate"
 	case refusedTLS(err):
 		return "; the server has ssl = off: turn it on, or allow a connection without TLS: -database.sslmode prefer or disable"
 	case isAlert(err):
-		return "; the server refuses this side's certificate: -database.sslcert and -database.sslkey must be of an authority in its ssl_ca_file"
+		return "; the server rejected the client certificate: -database.sslcert and -database.sslkey must be signed by a CA in its ssl_ca_file"
 	}
 	return ""
 }

@@ -24,7 +24,7 @@ func TestForgottenAtTheFirstStart(t *testing.T) {
 		user *url.Userinfo
 		want string
 	}{
-		{"password", url.User("postgres"), "no password was given: -database.password.file"},
+		{"password", url.User("postgres"), "no password was given: set -database.password.file"},
 		{"another password", url.UserPassword("postgres", "wrong"), "check the password"},
 		{"wal_level", url.UserPassword("postgres", "geheim"), "wal_level = 'logical'"},
 	}

@@ -50,7 +50,7 @@ func (d *Decoder) age(committed time.Time) time.Duration {
 // Decode handles one message, the payload of an XLogData.
 func (d *Decoder) Decode(msg []byte, h Handler) error {
 	if len(msg) == 0 {
-		return &MalformedError{Err: errors.New("it is empty")}
+		return &MalformedError{Err: errors.New("empty message")}
 	}
 	c := cursor{rest: msg[1:]}
 	err := d.dispatch(msg[0], &c, h)

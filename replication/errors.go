@@ -48,7 +48,7 @@ func human(reason string, err error) error { return &Problem{Human, reason, err}
 
 // ErrServerSilent is returned when the server has sent nothing, although it was
 // asked to, for longer than a living one takes.
-var ErrServerSilent = errors.New("the server sends nothing any more; the connection is given up")
+var ErrServerSilent = errors.New("the server stopped responding; closing the connection")
 
 // ErrStreamEnded is returned when the server ends the stream in good order, as
 // it does when it shuts down.
@@ -206,15 +206,17 @@ type Remedy struct {
 }
 
 func (r *Remedy) Error() string {
-	text := r.Err.Error()
+	text, separator := r.Err.Error(), "; "
 	if len(r.SQL) > 0 {
-		text += "; run: " + strings.Join(r.SQL, "; ")
+		text += separator + "run:\n\t" + strings.Join(r.SQL, ";\n\t") + ";"
+		separator = "\n"
 	}
 	if r.Start != "" {
-		text += "; start once with " + r.Start
+		text += separator + "start once with:\n\t" + r.Start
+		separator = "\n"
 	}
 	if r.Then != "" {
-		text += "; then " + r.Then
+		text += separator + "then " + r.Then
 	}
 	return text
 }
@@ -225,5 +227,5 @@ func (r *Remedy) Unwrap() error { return r.Err }
 // GiveUpTransaction tells a person how to get past a transaction: the server skips one whose commit record starts before
 // the confirmed position.
 func GiveUpTransaction(slot string, commit pglogrepl.LSN) string {
-	return fmt.Sprintf("give the whole transaction up: stop the relay and run: SELECT pg_replication_slot_advance(%s, '%s')", Literal(slot), commit+1)
+	return fmt.Sprintf("skip the whole transaction: stop the relay and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
 }

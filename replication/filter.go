@@ -49,13 +49,13 @@ func builtIn(schema, table string) bool {
 func (f *Filter) Validate() error {
 	var errs []error
 	if !f.IncludeTables.Empty() && !f.IncludeTables.everything() && !f.ExcludeTables.Empty() {
-		errs = append(errs, errors.New("table.include.list and table.exclude.list: give one of the two"))
+		errs = append(errs, errors.New("table.include.list and table.exclude.list are mutually exclusive; set only one"))
 	}
 	if !f.IncludeSchemas.Empty() && !f.IncludeSchemas.everything() && !f.ExcludeSchemas.Empty() {
-		errs = append(errs, errors.New("schema.include.list and schema.exclude.list: give one of the two"))
+		errs = append(errs, errors.New("schema.include.list and schema.exclude.list are mutually exclusive; set only one"))
 	}
 	if !f.None && f.IncludeTables.Empty() && f.ExcludeTables.Empty() && f.IncludeSchemas.Empty() && f.ExcludeSchemas.Empty() {
-		errs = append(errs, errors.New("table.include.list: name the outbox table, as schema.table"))
+		errs = append(errs, errors.New("table.include.list is empty; set it to the outbox table, as schema.table"))
 	}
 	return errors.Join(errs...)
 }
@@ -122,7 +122,7 @@ func splitList(list string) ([]string, error) {
 		switch list[i] {
 		case '\\':
 			if i++; i == len(list) {
-				return nil, errors.New("a backslash ends the list")
+				return nil, errors.New("the list ends with a backslash")
 			}
 		case ',':
 			cut(i)

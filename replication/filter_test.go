@@ -56,7 +56,7 @@ func TestFilterRefusesContradictions(t *testing.T) {
 		filter replication.Filter
 		want   string
 	}{
-		{replication.Filter{}, "table.include.list: name"},
+		{replication.Filter{}, "table.include.list is empty"},
 		{replication.Filter{IncludeTables: list(t, "a.b"), ExcludeTables: list(t, "a.c")}, "table.include.list and table.exclude.list"},
 		{replication.Filter{IncludeSchemas: list(t, "a"), ExcludeSchemas: list(t, "b")}, "schema.include.list and schema.exclude.list"},
 	}

@@ -143,5 +143,5 @@ func (p *Prefixes) validate() error {
 	if p.Include.Empty() || p.Exclude.Empty() {
 		return nil
 	}
-	return errors.New("message.prefix.include.list and message.prefix.exclude.list: give one of the two")
+	return errors.New("message.prefix.include.list and message.prefix.exclude.list are mutually exclusive; set only one")
 }

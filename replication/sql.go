@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -48,7 +49,7 @@ func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
 	}))
 	if _, err := conn.PgConn().Exec(ctx, strings.Join(sql, "; ")).ReadAll(); err != nil {
-		return fmt.Errorf("begin to read: %w", err)
+		return fmt.Errorf("begin a read-only transaction: %w", err)
 	}
 	return nil
 }
@@ -59,6 +60,7 @@ func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 func ReadRows(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, sql string, do func([]schema.Datum) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer rowlimit.Enable(conn.PgConn())()
 	result := conn.PgConn().ExecParams(ctx, sql, nil, nil, nil, nil)
 	values := make([]schema.Datum, len(rel.Columns))
 	for result.NextRow() {
@@ -96,10 +98,10 @@ func Reading(rel *schema.Relation, err error) error {
 	var long *pgproto3.ExceededMaxBodyLenErr
 	switch {
 	case errors.As(err, &long):
-		return human("row_too_large", fmt.Errorf("%w: a row has %d MB, and %d MB are the most that the relay takes. The last resort is to give it up: find it by octet_length(column::text), and delete it",
+		return human("row_too_large", fmt.Errorf("%w: a row is %d MB, above the limit of %d MB. Find it with octet_length(column::text), then shorten or delete it",
 			err, long.ActualBodyLen>>20, maxMessage>>20))
 	case Reason(err) == "privilege":
-		return fmt.Errorf("%w; if row-level security hides rows: let the role BYPASSRLS, or own the table", err)
+		return fmt.Errorf("%w; if the table uses row-level security, give the role BYPASSRLS or make it the table's owner", err)
 	}
 	return err
 }
@@ -114,7 +116,7 @@ var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|(
 func ParseName(text string) (Name, error) {
 	m := tableName.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
-		return Name{}, errors.New("is not a table's name like schema.table; a part with a dot in it is in double quotes")
+		return Name{}, errors.New("is not a valid table name; use schema.table, with double quotes around a part that contains a dot")
 	}
 	return Name{cmp.Or(m[1]+m[2], "public"), m[3] + m[4]}, nil
 }

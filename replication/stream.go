@@ -51,7 +51,6 @@ type Stream struct {
 	start         Position
 
 	dec      Decoder
-	passing  int // bytes that are left of a row that is passed by
 	ledger   ledger
 	received pglogrepl.LSN // highest position seen on this connection
 	sent     pglogrepl.LSN // flush position of the last status
@@ -138,15 +137,12 @@ func (s *Stream) arm(resting bool) error {
 // past pgconn, whose own method starts another goroutine that reads from the
 // connection when there is an error.
 func (s *Stream) receive(h Handler) (due bool, err error) {
-	if s.passing > 0 {
-		return s.pass()
-	}
 	msg, err := s.conn.Frontend().Receive()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return true, nil
 	}
 	if tooLong, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok { // errors.As would allocate for each message
-		return false, s.long(tooLong.ActualBodyLen)
+		return false, s.refuseLong(tooLong.ActualBodyLen)
 	}
 	if err != nil {
 		return false, fmt.Errorf("read from slot %q: %w", s.slot, err)
@@ -171,7 +167,7 @@ func (s *Stream) handle(msg pgproto3.BackendMessage, h Handler) error {
 
 // lastResort gives up the transaction that is being read.
 func (s *Stream) lastResort() string {
-	return "The last resort is to " + GiveUpTransaction(s.slot, s.dec.begin.CommitLSN)
+	return "As a last resort, " + GiveUpTransaction(s.slot, s.dec.begin.CommitLSN)
 }
 
 const (
@@ -184,6 +180,9 @@ func (s *Stream) copyData(data []byte, h Handler) error {
 	case len(data) > xlogHeader && data[0] == pglogrepl.XLogDataByteID:
 		s.received = max(s.received, pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])))
 		s.dec.sent = binary.BigEndian.Uint64(data[17:])
+		if err := s.checkRowSize(data[xlogHeader:]); err != nil {
+			return err
+		}
 		err := s.dec.Decode(data[xlogHeader:], h)
 		s.wire.behind = s.dec.age(s.dec.begin.CommitTime) > behindAfter
 		s.wire.pulse.note(s.dec.begin.CommitTime)
@@ -197,7 +196,7 @@ func (s *Stream) copyData(data []byte, h Handler) error {
 	case len(data) == keepalive && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), data[keepalive-1] != 0, h)
 	}
-	return human("protocol", fmt.Errorf("read from slot %q: a message of %d bytes after %s is none of the replication protocol", s.slot, len(data), s.received))
+	return human("protocol", fmt.Errorf("read from slot %q: invalid replication protocol message of %d bytes after %s", s.slot, len(data), s.received))
 }
 
 func (s *Stream) keepalive(end pglogrepl.LSN, reply bool, h Handler) error {
@@ -221,7 +220,7 @@ func (s *Stream) serverError(pg *pgconn.PgError) error {
 	case waitsForStandby(pg.Message): // a server that shuts down does not, and ends the stream
 		return &Problem{Transient, "standby", err}
 	case pg.Code == "42704":
-		return human("publication_missing", fmt.Errorf("%w: rows were written while the publication did not exist, so the slot cannot be read over them. %s", err, overHole(s.slot)))
+		return human("publication_missing", fmt.Errorf("%w: rows were written while the publication did not exist, so the slot cannot decode them. %s", err, overHole(s.slot)))
 	case v.class == Human: // about what the slot holds: no later try gets past it
 		return human(v.reason, err)
 	case v.reason == "internal" && s.dec.InTransaction():
@@ -240,7 +239,7 @@ func (s *Stream) notice(n *pgproto3.NoticeResponse) error {
 	if n.Code != "55000" {
 		return nil
 	}
-	return human("publication_missing", fmt.Errorf("read from slot %q: the server skips rows: %s. The publication was dropped or made again while rows were written. "+
+	return human("publication_missing", fmt.Errorf("read from slot %q: the server is skipping rows: %s. The publication was dropped or recreated while rows were written. "+
 		"%s", s.slot, n.Message, overHole(s.slot)))
 }
 
@@ -252,7 +251,7 @@ func waitsForStandby(message string) bool {
 
 // overHole is the way out for rows that the slot can never bring.
 func overHole(slot string) string {
-	return fmt.Sprintf("Drop the slot (SELECT pg_drop_replication_slot(%s)) and start once with -snapshot.mode when_needed, which relays all rows that the table holds", Literal(slot))
+	return fmt.Sprintf("Drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nthen resend the table's rows by starting once with:\n\t-snapshot.mode when_needed", Literal(slot))
 }
 
 // tick sends a status if the position moved or the interval has passed, watches
@@ -392,7 +391,7 @@ func (s *Stream) checkSilence(ctx context.Context, silent time.Duration) error {
 		s.idle = false
 		return nil
 	case s.idle:
-		return fmt.Errorf("read from slot %q: nothing for %s: %w", s.slot, silent.Round(time.Second), ErrServerSilent)
+		return fmt.Errorf("read from slot %q: no data for %s: %w", s.slot, silent.Round(time.Second), ErrServerSilent)
 	case time.Since(s.lookedAt) < limit/2:
 		return nil
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 )
 
 // wireBuffer is what one read of the socket may bring: about 600 rows of 400
@@ -37,7 +39,7 @@ type wire struct {
 	full     int                       // a read of so many bytes shows that more is waiting, and that no pause is needed
 	behind   bool                      // set by the owner
 	last     atomic.Pointer[time.Time] // when data last arrived
-	feed     feed                      // what comes of it, above TLS
+	rows     *rowlimit.Reader          // what comes of it, above TLS
 }
 
 func newWire(conn net.Conn) *wire {

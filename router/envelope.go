@@ -196,7 +196,7 @@ func (e *envelope) bindVersion(r *Router) error {
 	if name == "" {
 		return nil
 	}
-	f, err := r.settings.typed(e.rel, name, schema.TypeInt32, "a schema's version is an integer")
+	f, err := r.settings.typed(e.rel, name, schema.TypeInt32, "the schema version column must be an integer")
 	e.version = &f
 	return option("table.field.event.schema.version", err)
 }

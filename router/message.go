@@ -36,18 +36,18 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 		return fmt.Errorf("the message content is too large: %w", err)
 	}
 	if !utf8.Valid(content) {
-		return errors.New("its content is not UTF-8")
+		return errors.New("the message content is not UTF-8")
 	}
 	s, v, why := r.settings.message.Expand(content)
 	switch why {
 	case schema.TooLarge:
 		return errors.New(expansionTooLarge)
 	case schema.NotObject:
-		return errors.New("its content is no JSON object")
+		return errors.New("the message content is not a JSON object")
 	case schema.NotUniform:
-		return errors.New("its content has no Kafka Connect schema: it has an array at the top or of mixed types, an integer beyond 64 bits, or a field without a name")
+		return errors.New("the message content has no Kafka Connect schema: it has a top-level or mixed-type array, an integer beyond 64 bits, or an empty field name")
 	case schema.NotJSON:
-		return errors.New("its content is no JSON")
+		return errors.New("the message content is invalid JSON")
 	}
 	p, err := r.messagePlan(r.interner.Intern(s))
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *Router) messagePlan(s *schema.Schema) (*messagePlan, error) {
 	}
 	var err error
 	if p.Plan, err = r.Bind(rel); err != nil {
-		return nil, fmt.Errorf("its fields are taken for columns: %w", err)
+		return nil, fmt.Errorf("map the message's fields to columns: %w", err)
 	}
 	p.context = nil // Debezium gives them to changes of tables only
 	if generation := r.interner.Generation(); r.messages == nil || generation != r.messagesGeneration {

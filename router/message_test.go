@@ -90,19 +90,19 @@ func TestRouteMessageRefuses(t *testing.T) {
 		content string
 		want    string
 	}{
-		{"nothing", nil, "", "no JSON object"},
-		{"a text", nil, `"x"`, "no JSON object"},
-		{"a blank before the object", nil, " " + event("1"), "no JSON object"},
-		{"an empty array", nil, "[]", "an array at the top"},
-		{"half an object", nil, `{"id": 1`, "no JSON"},
+		{"nothing", nil, "", "not a JSON object"},
+		{"a text", nil, `"x"`, "not a JSON object"},
+		{"a blank before the object", nil, " " + event("1"), "not a JSON object"},
+		{"an empty array", nil, "[]", "top-level"},
+		{"half an object", nil, `{"id": 1`, "invalid JSON"},
 		{"bytes that are no text", nil, "{\"id\": \"\xff\"}", "not UTF-8"},
-		{"an array", nil, `[1]`, "an array at the top"},
-		{"a mixed array", nil, event(`[1, "x"]`), "of mixed types"},
+		{"an array", nil, `[1]`, "top-level"},
+		{"a mixed array", nil, event(`[1, "x"]`), "mixed-type"},
 		{"no payload", nil, `{"id": 1, "aggregatetype": "a", "aggregateid": "k"}`, `has no column "payload"`},
 		{"a null payload", nil, event("null"), `has no column "payload"`},
 		{"a topic that is a number", nil, strings.Replace(event("1"), `"a"`, "5", 1), `column "aggregatetype" is of type int32`},
 		{"a time", stamped, strings.Replace(event("1"), `"id"`, `"at": 1556890294484, "id"`, 1), "must be a timestamp"},
-		{"a partition that is a text", func(o *router.Options) { o.AdditionalPlacement = "type:partition" }, event("1"), "a partition is an integer"},
+		{"a partition that is a text", func(o *router.Options) { o.AdditionalPlacement = "type:partition" }, event("1"), "must be an integer"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

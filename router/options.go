@@ -129,7 +129,7 @@ func compile(o Options) (*settings, error) {
 		{"table.field.event.payload", o.EventPayload}, {"route.by.field", o.RouteByField},
 	} {
 		if name.value == "" {
-			errs = append(errs, fmt.Errorf("-%s: a column's name is needed", name.option))
+			errs = append(errs, fmt.Errorf("-%s: a column name is required", name.option))
 		}
 	}
 	var err error
@@ -220,7 +220,7 @@ func choose(option, value string) (string, error) {
 			return a, nil
 		}
 	}
-	return "", fmt.Errorf("-%s: %q is none of %s", option, value, strings.Join(allowed, ", "))
+	return "", fmt.Errorf("-%s: %q is not one of %s", option, value, strings.Join(allowed, ", "))
 }
 
 // place is where an additional column goes.
@@ -270,14 +270,14 @@ func parsePlacement(list string) ([]placement, error) {
 func parseElement(element string) (placement, error) {
 	parts := splitJava(element, ":")
 	if len(parts) != 2 && len(parts) != 3 {
-		return placement{}, errors.New("write column:placement or column:placement:alias")
+		return placement{}, errors.New("expected column:placement or column:placement:alias")
 	}
 	for i := range parts {
 		parts[i] = strings.TrimFunc(parts[i], javaBlank)
 	}
 	p := placement{column: parts[0], alias: parts[0]}
 	if p.column == "" {
-		return p, errors.New("the column's name is missing")
+		return p, errors.New("the column name is missing")
 	}
 	if len(parts) == 3 {
 		p.alias = parts[2]
@@ -290,7 +290,7 @@ func parseElement(element string) (placement, error) {
 	case "partition":
 		p.place = asPartition
 	default:
-		return p, fmt.Errorf("placement %q is none of header, envelope, partition", parts[1])
+		return p, fmt.Errorf("placement %q is not one of header, envelope, partition", parts[1])
 	}
 	return p, nil
 }

@@ -24,7 +24,7 @@ func TestValidate(t *testing.T) {
 			o.KeyConverter.Name, o.Types.DecimalHandling = "avro", "big"
 			o.JSONPayloadNull, o.JSONPayloadEmptyArray, o.FieldNameAdjustment = "x", "y", "z"
 		}, []string{
-			"-table.field.event.id: ", `-table.op.invalid.behavior: "explode" is none of warn, error, fatal`,
+			"-table.field.event.id: ", `-table.op.invalid.behavior: "explode" is not one of warn, error, fatal`,
 			"-table.field.additional.missing: ", "-route.topic.regex: ", `-table.fields.additional.placement: "type:nowhere"`,
 			"-key.converter: ", "-decimal.handling.mode: ", "-table.json.payload.null.behavior: ",
 			"-table.json.payload.empty.array.behavior: ", "-field.name.adjustment.mode: ",
@@ -60,12 +60,12 @@ func TestPlacement(t *testing.T) {
 		"type:header:":                            "",
 		"type:header,":                            "",
 		",":                                       "",
-		"type:header,,type:envelope":              "write column:placement",
-		"type":                                    "write column:placement",
-		"a:b:c:d":                                 "write column:placement",
-		" ":                                       "write column:placement",
+		"type:header,,type:envelope":              "expected column:placement",
+		"type":                                    "expected column:placement",
+		"a:b:c:d":                                 "expected column:placement",
+		" ":                                       "expected column:placement",
 		":header":                                 "name is missing",
-		"type:foo":                                "none of header, envelope, partition",
+		"type:foo":                                "not one of header, envelope, partition",
 		"type:envelope:payload":                   `two fields named "payload"`,
 		"type:envelope:x,id:envelope:x":           `two fields named "x"`,
 		"type:header:x,id:header:x":               "",
@@ -97,7 +97,7 @@ func TestBindErrors(t *testing.T) {
 			o.EventSchemaVersion = "n"
 		}, []string{
 			"-route.by.field: ", "-table.field.event.timestamp: ", "timestamptz", "VariableScaleDecimal",
-			`lacks column "nope"`, "a partition is an integer", "-table.field.event.schema.version: ",
+			`lacks column "nope"`, "must be an integer", "-table.field.event.schema.version: ",
 		}},
 		"bigint timestamp":  {func(o *router.Options) { o.EventTimestamp = "n" }, []string{"type int8"}},
 		"connect timestamp": {func(o *router.Options) { o.EventTimestamp, o.Types.TimePrecision = "at", "connect" }, []string{"timestamptz"}},

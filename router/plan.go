@@ -89,7 +89,7 @@ func option(name string, err error) error {
 // bindRoute prepares the column that chooses the topic. It must be a string in
 // Connect: text, varchar, uuid, enum and so on.
 func (p *Plan) bindRoute(r *Router) (err error) {
-	p.route, err = r.settings.typed(p.rel, r.settings.RouteByField, schema.TypeString, "a topic is chosen by a column of a text type")
+	p.route, err = r.settings.typed(p.rel, r.settings.RouteByField, schema.TypeString, "the routing column must have a text type")
 	return option("route.by.field", err)
 }
 
@@ -155,7 +155,7 @@ func (e *AdditionalMissingError) Error() string {
 func (p *Plan) place(r *Router, a placement) error {
 	switch a.place {
 	case asPartition:
-		f, err := r.settings.typed(p.rel, a.column, schema.TypeInt32, "a partition is an integer")
+		f, err := r.settings.typed(p.rel, a.column, schema.TypeInt32, "the partition column must be an integer")
 		if err == nil {
 			p.partition = append(p.partition, f)
 		}

@@ -50,7 +50,7 @@ func (p *Plan) routeTopic(values []schema.Datum, rec *Record) (routed []byte, er
 	d := &values[p.route.index]
 	switch {
 	case d.Kind == schema.Null: // a column default does not count here
-		return nil, &RowError{Column: p.route.name, Reason: "it is null, so the event has no topic"}
+		return nil, &RowError{Column: p.route.name, Reason: "the value is null, so the event has no topic"}
 	case d.Kind == schema.Text && p.route.codec.Verbatim && rowlimit.Check(d.Bytes) == nil:
 		routed = d.Bytes
 	default:
@@ -61,7 +61,7 @@ func (p *Plan) routeTopic(values []schema.Datum, rec *Record) (routed []byte, er
 		routed = v.Bytes
 	}
 	if rec.Topic, err = p.topics.topic(routed); err != nil {
-		return nil, &RowError{Column: p.route.name, Reason: "no topic can be derived from it", Err: err}
+		return nil, &RowError{Column: p.route.name, Reason: "cannot derive a topic name", Err: err}
 	}
 	return routed, nil
 }
@@ -79,7 +79,7 @@ func (p *Plan) routeStamp(values []schema.Datum, nowMs int64, rec *Record) error
 	switch ms := v.Int / p.stamp.perMilli; { // toward zero, as Java divides
 	case ms == -1: // Connect's word for "none"
 	case ms < 0:
-		return &RowError{Column: p.stamp.name, Reason: "it is before 1970, which Kafka has no timestamps for"}
+		return &RowError{Column: p.stamp.name, Reason: "the value is before 1970, and Kafka does not support negative timestamps"}
 	default:
 		rec.Timestamp = ms
 	}
@@ -88,7 +88,7 @@ func (p *Plan) routeStamp(values []schema.Datum, nowMs int64, rec *Record) error
 
 func (p *Plan) routeHeaders(values []schema.Datum, rec *Record) error {
 	if p.id.codec.Null(values[p.id.index]) {
-		return &RowError{Column: p.id.name, Reason: "it is null, so consumers could not recognise a repeat"}
+		return &RowError{Column: p.id.name, Reason: "the value is null, so consumers could not detect duplicates"}
 	}
 	id, err := p.id.bytes(values, rec)
 	if err != nil {
@@ -144,7 +144,7 @@ func (f *field) bytes(values []schema.Datum, rec *Record) ([]byte, error) {
 	out, scratch, err := f.enc.Encode(v, rec.scratch)
 	rec.scratch = scratch
 	if err != nil {
-		return nil, &RowError{Column: f.name, Reason: "it cannot be written", Err: err}
+		return nil, &RowError{Column: f.name, Reason: "cannot serialize the value", Err: err}
 	}
 	return out, nil
 }
@@ -157,7 +157,7 @@ func (f *field) value(values []schema.Datum, rec *Record) (schema.Value, error) 
 	v, scratch, err := f.codec.Decode(values[f.index], rec.scratch)
 	rec.scratch = scratch
 	if err != nil {
-		return v, &RowError{Column: f.name, Reason: "it cannot be read", Err: err}
+		return v, &RowError{Column: f.name, Reason: "cannot decode the value", Err: err}
 	}
 	return v, nil
 }
@@ -215,7 +215,7 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 		}
 	}
 	if err = w.encode(s, v, rec); err != nil {
-		return &RowError{Column: w.payload.name, Reason: "it cannot be written", Err: err}
+		return &RowError{Column: w.payload.name, Reason: "cannot serialize the value", Err: err}
 	}
 	return nil
 }
@@ -337,7 +337,7 @@ func (w *keyWriter) bytes(before []schema.Datum, rec *Record) ([]byte, error) {
 	out, scratch, err := w.enc.Encode(schema.Value{Type: schema.TypeStruct, Items: w.items}, rec.scratch)
 	rec.scratch = scratch
 	if err != nil {
-		return nil, &RowError{Column: w.fields[0].name, Reason: "the old key cannot be written", Err: err}
+		return nil, &RowError{Column: w.fields[0].name, Reason: "cannot serialize the old key", Err: err}
 	}
 	return out, nil
 }

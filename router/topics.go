@@ -32,7 +32,7 @@ func newTopics(prefix, regex, replacement string) (*topics, error) {
 		return nil, fmt.Errorf("%sregex: %w", prefix, err)
 	}
 	if replacement == "" {
-		return nil, fmt.Errorf("%sreplacement: a topic's name is needed", prefix)
+		return nil, fmt.Errorf("%sreplacement: a topic name is required", prefix)
 	}
 	if t.replacement, err = t.regex.ParseReplacement(replacement); err != nil {
 		return nil, fmt.Errorf("%sreplacement: %w", prefix, err)

@@ -18,7 +18,7 @@ func (p *Plan) bindTrace(r *Router) error {
 	if name == "" || p.rel.Index(name) < 0 {
 		return nil
 	}
-	f, err := r.settings.typed(p.rel, name, schema.TypeString, "the context of a trace is a text")
+	f, err := r.settings.typed(p.rel, name, schema.TypeString, "the trace context column must have a text type")
 	if err == nil {
 		p.trace = &f
 	}

@@ -108,11 +108,11 @@ func newTransform(args map[string]string, header schema.Converter) (transform, e
 	}
 	maker, ok := makers[args["type"]]
 	if !ok {
-		return nil, errors.New("there is RegexRouter, DropHeaders and InsertHeader")
+		return nil, errors.New("the supported transforms are RegexRouter, DropHeaders and InsertHeader")
 	}
 	for name := range args {
 		if name != "type" && name != IfTopic && name != UnlessTopic && !slices.Contains(maker.options, name) {
-			return nil, fmt.Errorf("there is no option %s; there is %s", name, strings.Join(maker.options, ", "))
+			return nil, fmt.Errorf("unknown option %s; the options are %s", name, strings.Join(maker.options, ", "))
 		}
 	}
 	for _, name := range maker.options {
@@ -147,7 +147,7 @@ func drop(list string) (transform, error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, errors.New("headers names none")
+		return nil, errors.New("headers is empty")
 	}
 	return func(rec *Record) error {
 		rec.Headers = slices.DeleteFunc(rec.Headers, func(h Header) bool { return names[h.Key] })
@@ -175,7 +175,7 @@ func insert(name, text string, converter schema.Converter) (transform, error) {
 	}, err
 }
 
-var errLiteral = errors.New("the value.literal is a list, a map, a date, null or a number with a fraction to Kafka Connect; write text, a whole number, true or false")
+var errLiteral = errors.New("unsupported value.literal: Kafka Connect would parse it as a list, map, date, null or decimal; use text, an integer, true or false")
 
 // literal is the value with the type that Connect sees in it by its look
 // (Values.parseString): true and false are booleans, a whole number has the

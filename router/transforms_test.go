@@ -62,16 +62,16 @@ func TestTransforms(t *testing.T) {
 		{"DropHeaders", "!write a list as"},
 		{`{"type":"DropHeaders","headers":"a"}`, "!write a list as"},
 		{`[{"type":"DropHeaders","headers":["a"]}]`, "!write a list as"},
-		{`[{"headers":"","type":"DropHeaders"}]`, "!DropHeaders: headers names none"},
-		{`[{"header":"a","type":"DropHeaders"}]`, "!DropHeaders: there is no option header; there is headers"},
+		{`[{"headers":"","type":"DropHeaders"}]`, "!DropHeaders: headers is empty"},
+		{`[{"header":"a","type":"DropHeaders"}]`, "!DropHeaders: unknown option header; the options are headers"},
 		{`[{"regex":"x","type":"RegexRouter"}]`, "!RegexRouter: replacement is missing"},
-		{`[{"regex":"x","replacement":"","type":"RegexRouter"}]`, "!a topic's name is needed"},
+		{`[{"regex":"x","replacement":"","type":"RegexRouter"}]`, "!a topic name is required"},
 		{`[{"regex":"(","replacement":"x","type":"RegexRouter"}]`, "!regular expression"},
 		{`[{"regex":"x","replacement":"$1","type":"RegexRouter"}]`, "!no group 1"},
 		{`[{"headers":"a","if.topic":"(","type":"DropHeaders"}]`, "!regular expression"},
 		{`[{"header":"","type":"InsertHeader","value.literal":"x"}]`, "!header is empty"},
-		{`[{"header":"a","type":"InsertHeader","value.literal":"1.5"}]`, "!a number with a fraction"},
-		{`[{"condition":"x","type":"Filter"}]`, "!Filter: there is RegexRouter, DropHeaders and InsertHeader"},
+		{`[{"header":"a","type":"InsertHeader","value.literal":"1.5"}]`, "!unsupported value.literal"},
+		{`[{"condition":"x","type":"Filter"}]`, "!Filter: the supported transforms are RegexRouter, DropHeaders and InsertHeader"},
 	}
 	for _, test := range tests {
 		t.Run(test.chain, func(t *testing.T) {

@@ -63,7 +63,7 @@ type arrayReader struct {
 	flat bool
 }
 
-var errNotFlat = errors.New("the array has more than one dimension, which has no form in Kafka Connect (Debezium would send the address of a Java object)")
+var errNotFlat = errors.New("the array has more than one dimension, which Kafka Connect cannot represent (Debezium would send the address of a Java object)")
 
 // decodeArray reads {a,"b c",NULL}. A subarray of a further dimension is null in
 // Debezium, and so it is here. Of texts Debezium sends it as another text, which

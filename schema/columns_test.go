@@ -34,19 +34,19 @@ func TestColumnsCheck(t *testing.T) {
 		{
 			"F14 renamed", def, table("id", "aggregatetype", "aggregate_id", "type", "data"),
 			`table public.outbox has no column "aggregateid", "payload"; it has id, aggregatetype, aggregate_id, type, data; ` +
-				`name yours with -table.field.event.key, -table.field.event.payload`,
+				`set the column names with -table.field.event.key, -table.field.event.payload`,
 		},
 		{
 			"C04 case counts", def, table("Id", "aggregatetype", "aggregateid", "type", "payload"),
-			`table public.outbox has no column "id"; it has Id, aggregatetype, aggregateid, type, payload; name yours with -table.field.event.id`,
+			`table public.outbox has no column "id"; it has Id, aggregatetype, aggregateid, type, payload; set the column names with -table.field.event.id`,
 		},
 		{
 			"timestamp", stamped, table("id", "aggregatetype", "aggregateid", "type", "payload"),
-			`table public.outbox has no column "created_at"; it has id, aggregatetype, aggregateid, type, payload; name yours with -table.field.event.timestamp`,
+			`table public.outbox has no column "created_at"; it has id, aggregatetype, aggregateid, type, payload; set the column names with -table.field.event.timestamp`,
 		},
 		{
 			"one column for two options", same, table("id", "type", "payload"),
-			`table public.outbox has no column "k"; it has id, type, payload; name yours with -route.by.field, -table.field.event.key`,
+			`table public.outbox has no column "k"; it has id, type, payload; set the column names with -route.by.field, -table.field.event.key`,
 		},
 	}
 	for _, tc := range cases {

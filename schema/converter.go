@@ -76,11 +76,11 @@ func (c Converter) Validate() error {
 		return c.Delegate.Validate()
 	case "avro":
 		if c.Format == nil {
-			return errors.New("avro behind the binary converter writes no column here; for what is not bytea choose avro itself")
+			return errors.New("avro as the binary converter's delegate supports only bytea columns; use the avro converter directly for other types")
 		}
 		return nil
 	}
-	return fmt.Errorf("converter %q is none of string, json, simple, bytearray, binary, avro", c.Name)
+	return fmt.Errorf("converter %q is not one of string, json, simple, bytearray, binary, avro", c.Name)
 }
 
 // Encoder writes values with one Converter.
@@ -117,9 +117,9 @@ func (c Converter) Bind(s *Schema) (*Encoder, error) {
 		case c.Name == "binary" && c.Delegate != nil:
 			return c.Delegate.Bind(s)
 		case c.Name == "binary":
-			return nil, errors.New("the binary converter takes bytea only, unless it has a delegate")
+			return nil, errors.New("the binary converter supports bytea only, unless it has a delegate")
 		default:
-			return nil, errors.New("the bytearray converter takes bytea only")
+			return nil, errors.New("the bytearray converter supports bytea only")
 		}
 	case "json":
 		if c.SchemasEnable {

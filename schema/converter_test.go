@@ -60,7 +60,7 @@ func TestConverterRefuses(t *testing.T) {
 		{"bytearray and text", schema.Converter{Name: "bytearray"}, column(25, -1), schema.TypeOptions{}, "bytea only"},
 		{"binary and text", binary, column(25, -1), schema.TypeOptions{}, "delegate"},
 		{"binary twice", schema.Converter{Name: "binary", Delegate: &binary}, column(25, -1), schema.TypeOptions{}, "cannot delegate"},
-		{"protobuf", schema.Converter{Name: "protobuf"}, column(25, -1), schema.TypeOptions{}, "none of"},
+		{"protobuf", schema.Converter{Name: "protobuf"}, column(25, -1), schema.TypeOptions{}, "not one of"},
 		{"decimal format", schema.Converter{Name: "json", DecimalFormat: "x"}, column(25, -1), schema.TypeOptions{}, "decimal.format"},
 	}
 	for _, tc := range cases {

@@ -35,7 +35,7 @@ func (f jsonFormat) appendValue(dst []byte, s *Schema, v Value) ([]byte, error) 
 		return appendJavaDate(dst, s, v.Int), nil
 	case f.simple:
 	case v.IsNull() && s != nil && !s.Optional:
-		return dst, errors.New("null stands where a value is required")
+		return dst, errors.New("a required value is null")
 	case math.IsNaN(v.Float) || math.IsInf(v.Float, 0): // JSON has no number for it
 		return append(AppendScalar(append(dst, '"'), v), '"'), nil
 	}

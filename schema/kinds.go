@@ -32,7 +32,7 @@ var Choices = map[string][]string{
 }
 
 func noChoice(option, value string) error {
-	return fmt.Errorf("-%s: %q is none of %s", option, value, strings.Join(Choices[option], ", "))
+	return fmt.Errorf("-%s: %q is not one of %s", option, value, strings.Join(Choices[option], ", "))
 }
 
 // DefaultTypeOptions returns Debezium's defaults.
@@ -228,13 +228,13 @@ func (c *Codec) Decode(d Datum, buf []byte) (Value, []byte, error) {
 		case err != nil:
 			err = fmt.Errorf("type %s: %w", c.Column.TypeText(), err)
 		case v.IsNull() && c.Column.NotNull: // NaN in a decimal column
-			err = fmt.Errorf("type %s: the value has no form in Kafka Connect, and the column is NOT NULL", c.Column.TypeText())
+			err = fmt.Errorf("type %s: Kafka Connect cannot represent the value, and the column is NOT NULL", c.Column.TypeText())
 		case v.IsNull():
 			v = c.null
 		}
 		return v, buf, err
 	default:
-		return Value{}, buf, errors.New("the value was not sent: an unchanged TOAST value has no place in an insert")
+		return Value{}, buf, errors.New("PostgreSQL did not send the value: an unchanged TOAST value is invalid in an insert")
 	}
 }
 

@@ -156,7 +156,7 @@ func (c Columns) Check(rel *Relation) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("table %s has no column %s; it has %s; name yours with %s",
+	return fmt.Errorf("table %s has no column %s; it has %s; set the column names with %s",
 		rel, strings.Join(missing, ", "), rel.ColumnNames(), strings.Join(flags, ", "))
 }
 

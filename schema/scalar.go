@@ -12,7 +12,7 @@ import (
 
 // errSyntax says that a value is not in the type's own text form. The value
 // itself stays out of the message: it may be anybody's data.
-var errSyntax = errors.New("the value is not in the text form that PostgreSQL prints")
+var errSyntax = errors.New("the value is not in PostgreSQL's text output format")
 
 func decodeString(text, buf []byte) (Value, []byte, error) {
 	return Value{Type: TypeString, Bytes: text}, buf, nil

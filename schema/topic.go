@@ -23,7 +23,7 @@ func CheckTopicName(name string) error {
 		switch {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
 		default:
-			return fmt.Errorf("the topic name holds %q; allowed are letters a to z, digits, '.', '_' and '-'", c)
+			return fmt.Errorf("the topic name contains %q; only ASCII letters, digits, '.', '_' and '-' are allowed", c)
 		}
 	}
 	return nil

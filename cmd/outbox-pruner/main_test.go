@@ -53,7 +53,7 @@ func TestAnswers(t *testing.T) {
 		{"-print-sql -database.user cleaner", daemon.OK, []string{`CREATE ROLE "cleaner"`}},
 		{"-slot.name a,b,c -publication.name p,q", daemon.Config, []string{"2 names for 3 slots"}},
 		{"-slot.name ,", daemon.Config, []string{"name the relay's slot"}},
-		{"-table.include.list a.b.c", daemon.Config, []string{"is not a table's name"}},
+		{"-table.include.list a.b.c", daemon.Config, []string{"is not a valid table name"}},
 		{"-assume.relayed.before yesterday", daemon.Config, []string{"is not a time like"}},
 		{"-assume.relayed.before 2999-11-30T12:00:00Z", daemon.Config, []string{"is in the future"}},
 		{"-partitions detach -partitions.drop", daemon.Config, []string{"conflicts with -partitions detach"}},

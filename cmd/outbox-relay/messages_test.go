@@ -33,7 +33,7 @@ func TestMessagesNeedNoTable(t *testing.T) {
 func TestMessageListsContradict(t *testing.T) {
 	t.Parallel()
 	code, _, stderr := execute(t, nil, "-bootstrap.servers", "kafka:9092", "-message.prefix.include.list", "a", "-message.prefix.exclude.list", "b")
-	if code != daemon.Config || !strings.Contains(stderr, "message.prefix.exclude.list: give one of the two") {
+	if code != daemon.Config || !strings.Contains(stderr, "message.prefix.exclude.list are mutually exclusive") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }

@@ -113,6 +113,7 @@ func (s *settings) connection() start.Config {
 	config.CreateSlot = config.CreateSlot || s.relay.DropSlotOnStop
 	config.IgnoreUnlisted = s.relay.Errors.Unlisted == pipeline.UnlistedWarn
 	config.Selection.Position = s.polling.Position
+	config.MaxRowBytes = s.maxRowBytes()
 	config.ApplicationName = postgres.ApplicationName(program)
 	return config
 }

@@ -96,8 +96,8 @@ func TestConnectorMistakes(t *testing.T) {
 		want string
 	}{
 		{[]string{"-extended.headers.enabled"}, "topic.prefix"},
-		{[]string{"-table.include.list", "a.b", "-table.exclude.list", "a.c"}, "give one of the two"},
-		{[]string{"-table.include.list", ""}, "name the outbox table"},
+		{[]string{"-table.include.list", "a.b", "-table.exclude.list", "a.c"}, "mutually exclusive"},
+		{[]string{"-table.include.list", ""}, "set it to the outbox table"},
 		{[]string{"-column.exclude.list", "a.b.(c"}, "column.exclude.list"},
 		{[]string{"-unavailable.value.placeholder", "hex:0"}, "unavailable.value.placeholder"},
 		{[]string{"-snapshot.mode", "custom"}, "snapshot.mode"},

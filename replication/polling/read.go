@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -113,7 +114,10 @@ func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.H
 	}
 
 	requested := time.Now()
-	if err := transact(bounded, s.conn, read, observe, save); err != nil {
+	disable := rowlimit.Enable(s.conn.PgConn())
+	err = transact(bounded, s.conn, read, observe, save)
+	disable()
+	if err != nil {
 		return false, passing(replication.Reading(o.rel, err))
 	}
 	if !leads {

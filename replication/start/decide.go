@@ -118,19 +118,19 @@ func (j *judge) server() {
 		j.note("version", true, replication.Configuration.Problem("unsupported", "the server is PostgreSQL %s; %d and later are supported", j.Version, oldestMajor))
 	}
 	if j.cfg.Failover && !j.KeepsCopies() {
-		j.note("version", false, replication.Configuration.Problem("unsupported", "slot.failover: PostgreSQL %s has no failover slots, which came with %d; the slot is an ordinary one", j.Version, failoverMajor))
+		j.note("version", false, replication.Configuration.Problem("unsupported", "slot.failover has no effect: PostgreSQL %s has no failover slots; they require version %d or later", j.Version, failoverMajor))
 	}
 	switch {
 	case !j.Standby:
 	case major < standbyMajor:
-		j.note("standby", true, replication.Configuration.Problem("standby", "target_session_attrs asks for a standby, and those of PostgreSQL %s do not decode; %d and later do", j.Version, standbyMajor))
+		j.note("standby", true, replication.Configuration.Problem("standby", "target_session_attrs selects a standby, but PostgreSQL %s does not support logical decoding on standbys; use the primary, or version %d or later", j.Version, standbyMajor))
 	case j.Slot != nil && j.Slot.Synced:
-		j.note("standby", true, replication.Transient.Problem("standby", "replication slot %q is the standby's copy of the primary's, which cannot be read before a promotion", j.cfg.Slot))
+		j.note("standby", true, replication.Transient.Problem("standby", "replication slot %q is synchronized from the primary and cannot be read before a promotion", j.cfg.Slot))
 	}
 	j.note("replication", true, j.moreSenders())
 	if level := j.Settings["wal_level"]; level != "logical" {
 		j.note("wal_level", true, &replication.Remedy{Err: replication.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level),
-			SQL: []string{"ALTER SYSTEM SET wal_level = 'logical'"}, Then: "restart the server (managed services have a switch for it)"})
+			SQL: []string{"ALTER SYSTEM SET wal_level = 'logical'"}, Then: "restart the server (on a managed service, enable logical replication in its settings)"})
 	}
 }
 
@@ -149,7 +149,7 @@ func (j *judge) slot() {
 	name, s := j.cfg.Slot, j.Slot
 	if j.Marker != nil && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
 		j.note("slot", true, &replication.Remedy{Start: "-snapshot.mode initial", Err: replication.Configuration.Problem("snapshot_unfinished",
-			"the snapshot through replication slot %q was not finished; take it again, or give it up: SELECT pg_drop_replication_slot(%s)", name, replication.Literal(MarkerName(name)))})
+			"the snapshot for replication slot %q was not finished. To abandon it and skip its remaining rows, run:\n\tSELECT pg_drop_replication_slot(%s);\nOtherwise it must be repeated", name, replication.Literal(MarkerName(name)))})
 	}
 	switch {
 	case s == nil:
@@ -173,28 +173,21 @@ func (j *judge) slot() {
 func (j *judge) fitsSlot() error {
 	err := j.Slot.Fits(j.cfg.Slot, j.Database)
 	if err == nil && j.Slot.TwoPhase {
-		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was made with two_phase, which this relay does not read; name another with -slot.name", j.cfg.Slot)
+		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with -slot.name", j.cfg.Slot)
 	}
 	return err
-}
-
-// sendAgain is the way out of a slot that cannot be gone on with. The order counts: a row
-// that is written again before there is a new slot would be lost again.
-func sendAgain(reason, format string, args ...any) error {
-	return &replication.Remedy{Err: replication.Human.Problem(reason, format+". A snapshot sends all rows of the outbox table again", args...),
-		Start: "-snapshot.mode when_needed", Then: "let the application write events again whose rows were deleted"}
 }
 
 // unusable tells why the slot cannot be gone on with; nil if it can.
 func (j *judge) unusable() error {
 	name, s := j.cfg.Slot, j.Slot
 	if reason, lost := s.Lost(); lost {
-		return sendAgain("slot_lost", "replication slot %q is lost (%s): PostgreSQL has removed WAL that was not relayed yet, so events are missing in Kafka. "+
-			"Raise max_slot_wal_keep_size so that it does not happen again", name, reason)
+		return j.sendAgain("slot_lost", "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
+			name, reason, preventInvalidation(reason))
 	}
 	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); at > j.End {
 		// PostgreSQL keeps any position that a client confirms.
-		return sendAgain("slot_ahead", "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
+		return j.sendAgain("slot_ahead", "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}
 	return nil
@@ -224,7 +217,7 @@ func (j *judge) makes() bool { return j.Slot == nil || j.replaces() }
 func (j *judge) mayMakeSlot() error {
 	first := j.Publication == nil || j.Publication.Comment == commentNoSlot
 	if j.Marker == nil && j.cfg.Snapshot != WhenNeeded && (j.memory.HadSlot || !first && !j.cfg.CreateSlot) {
-		return sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add -slot.create. "+
+		return j.sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add -slot.create. "+
 			"Otherwise the slot was dropped, or lost in a failover or restore, and events may be missing in Kafka", j.cfg.Slot)
 	}
 	need := 1
@@ -237,7 +230,7 @@ func (j *judge) mayMakeSlot() error {
 		return nil
 	}
 	return &replication.Remedy{Err: replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need),
-		SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_replication_slots = %d", j.Slots.Used+need+spare)}, Then: "restart the server, or drop a slot that nobody uses"}
+		SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_replication_slots = %d", j.Slots.Used+need+spare)}, Then: "restart the server; alternatively, drop an unused slot"}
 }
 
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.

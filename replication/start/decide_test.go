@@ -330,14 +330,15 @@ func TestWaysOut(t *testing.T) {
 		with change
 		want string
 	}{
-		"lost":          {lost, "start once with -snapshot.mode when_needed"},
-		"ahead":         {ahead, "start once with -snapshot.mode when_needed"},
-		"missing":       {noSlot, "start once with -snapshot.mode when_needed"},
-		"unfinished":    {marker, "start once with -snapshot.mode initial"},
-		"not published": {table(unpublished), `run: ALTER PUBLICATION "p" ADD TABLE "public"."outbox"`},
-		"filter":        {table(func(t *Table) { t.Filter = "x" }), `DROP TABLE "public"."outbox"; ALTER PUBLICATION "p" ADD TABLE "public"."outbox"; COMMIT`},
-		"no SELECT":     {all(lost, mode(WhenNeeded)), `run: GRANT SELECT ON "public"."outbox" TO "relay"`},
-		"may not make":  {all(noPublication, noSlot), `run: CREATE PUBLICATION "p" FOR TABLE "public"."outbox" WITH (publish = 'insert')`},
+		"lost":          {lost, "start once with:\n\t-snapshot.mode when_needed"},
+		"idle":          {func(w *world) { w.Facts.Slot.InvalidationReason = "idle_timeout" }, "Raise idle_replication_slot_timeout"},
+		"ahead":         {ahead, "start once with:\n\t-snapshot.mode when_needed"},
+		"missing":       {noSlot, "start once with:\n\t-snapshot.mode when_needed"},
+		"unfinished":    {marker, "start once with:\n\t-snapshot.mode initial"},
+		"not published": {table(unpublished), "run:\n\t" + `ALTER PUBLICATION "p" ADD TABLE "public"."outbox"`},
+		"filter":        {table(func(t *Table) { t.Filter = "x" }), `DROP TABLE "public"."outbox";` + "\n\t" + `ALTER PUBLICATION "p" ADD TABLE "public"."outbox";` + "\n\tCOMMIT;"},
+		"no SELECT":     {all(lost, mode(WhenNeeded)), "run:\n\t" + `GRANT SELECT ON "public"."outbox" TO "relay"`},
+		"may not make":  {all(noPublication, noSlot), "run:\n\t" + `CREATE PUBLICATION "p" FOR TABLE "public"."outbox" WITH (publish = 'insert')`},
 	} {
 		w := running()
 		test.with(w)

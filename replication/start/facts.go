@@ -79,7 +79,7 @@ func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if err := replication.BeginReading(ctx, conn, ""); err != nil {
-		return nil, fmt.Errorf("look at the server: %w", err)
+		return nil, fmt.Errorf("query the server's state: %w", err)
 	}
 	defer conn.Exec(context.WithoutCancel(ctx), "ROLLBACK") //nolint:errcheck // it has changed nothing
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
@@ -106,7 +106,7 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, _ *Config) error
 		err = json.Unmarshal(settings, &f.Settings)
 	}
 	if err != nil {
-		return fmt.Errorf("look at the server: %w", err)
+		return fmt.Errorf("query the server's state: %w", err)
 	}
 	f.Senders.Most, f.Slots.Most = f.number("max_wal_senders"), f.number("max_replication_slots")
 	return nil
@@ -182,12 +182,12 @@ func (s *Slot) Lost() (reason string, lost bool) {
 
 // Fits refuses a slot from which no relay of this database can have read.
 func (s *Slot) Fits(name, database string) error {
-	const another = "; name another with -slot.name"
+	const another = "; choose another with -slot.name"
 	switch {
 	case s.Type != "logical":
 		return replication.Configuration.Problem("slot_type", "replication slot %q is %s, not logical%s", name, s.Type, another)
 	case s.Database != database:
-		return replication.Configuration.Problem("slot_database", "replication slot %q belongs to database %q, not %q%s: slots belong to the server, so each relay needs a name of its own", name, s.Database, database, another)
+		return replication.Configuration.Problem("slot_database", "replication slot %q belongs to database %q, not %q%s: slot names are unique across all databases of a server", name, s.Database, database, another)
 	case s.Plugin != "pgoutput" && s.ConfirmedFlushLSN != 0: // one that is being made has none yet
 		return replication.Configuration.Problem("slot_plugin", "replication slot %q uses output plugin %q, not pgoutput%s", name, s.Plugin, another)
 	}
@@ -229,7 +229,7 @@ func (f *Facts) readSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) erro
 		f.End, err = pglogrepl.ParseLSN(end)
 	}
 	if err != nil {
-		return fmt.Errorf("ask where the server's WAL ends: %w", err)
+		return fmt.Errorf("query the current WAL position: %w", err)
 	}
 	return nil
 }

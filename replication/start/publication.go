@@ -50,7 +50,7 @@ func (j *judge) publication() {
 	case p == nil:
 		j.note("publication", true, j.mayPublish())
 		if j.memory.HadSlot {
-			j.note("publication", false, replication.Configuration.Problem("no_publication", "publication %q does not exist any more", name))
+			j.note("publication", false, replication.Configuration.Problem("no_publication", "publication %q no longer exists", name))
 		}
 	case !p.Inserts: // rows of before may wait in the slot
 		j.note("publication", !j.memory.HadSlot, NoInserts(name))
@@ -69,13 +69,13 @@ func (j *judge) mayPublish() error {
 	case j.cfg.Autocreate == Disabled:
 		return configured("no_publication", errors.New(missing+" and -publication.autocreate.mode is disabled"), create)
 	case j.Standby:
-		return configured("no_publication", errors.New(missing+", and must be made on the primary"), create)
+		return configured("no_publication", errors.New(missing+" and must be created on the primary"), create)
 	case j.Role.Super:
 		return nil
 	case j.cfg.Autocreate == AllTables:
-		return configured("privilege", errors.New(missing+", and this role may not make it: one for all tables takes a superuser"), create)
+		return configured("privilege", errors.New(missing+", and this role has no permission to create it: FOR ALL TABLES requires a superuser"), create)
 	case !j.Role.Create || !owned && j.cfg.Autocreate != NoTables:
-		return configured("privilege", errors.New(missing+", and this role may not make it: that takes CREATE on the database and the table's ownership"), create)
+		return configured("privilege", errors.New(missing+", and this role has no permission to create it: that requires CREATE on the database and ownership of the table"), create)
 	}
 	return nil
 }

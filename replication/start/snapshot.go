@@ -62,7 +62,7 @@ func (s *Snapshot) again(ctx context.Context, cfg *Config) error {
 	}
 	var end string // asked for behind the first row that the transaction can see
 	if err := s.conn.QueryRow(ctx, `SELECT `+serverEnd).Scan(&end); err != nil {
-		return fmt.Errorf("ask where the server's WAL ends: %w", err)
+		return fmt.Errorf("query the current WAL position: %w", err)
 	}
 	s.lsn, err = pglogrepl.ParseLSN(end)
 	return err
@@ -79,7 +79,7 @@ func (s *Snapshot) Streamed(ctx context.Context, slot string) (past bool, err er
 	err = s.conn.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND active AND confirmed_flush_lsn < $2::text::pg_lsn)`,
 		slot, s.lsn.String()).Scan(&past)
 	if err != nil {
-		return false, fmt.Errorf("ask how far replication slot %q is: %w", slot, err)
+		return false, fmt.Errorf("query the position of replication slot %q: %w", slot, err)
 	}
 	return past, nil
 }

@@ -255,7 +255,7 @@ func (s *Session) await(ctx context.Context, h Holder) error {
 			OR EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = $2)`, s.cfg.Slot, h.PID).Scan(&held)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("ask who holds replication slot %q: %w", s.cfg.Slot, err)
+			return fmt.Errorf("query the holder of replication slot %q: %w", s.cfg.Slot, err)
 		}
 		if !held {
 			return nil
@@ -275,7 +275,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case createShardSlots:
 		return false, s.setUpOtherShards(ctx, f)
 	case NoteSlot:
-		return false, s.exec(ctx, "note that there is a slot", commentSQL(s.cfg.Publication, commentSlot+s.cfg.Slot))
+		return false, s.exec(ctx, "record the slot in the publication's comment", commentSQL(s.cfg.Publication, commentSlot+s.cfg.Slot))
 	case MakeFailover:
 		return false, s.makeFailover(ctx)
 	case TakeLock:
@@ -286,7 +286,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 		err := s.makeMarker(ctx)
 		return errors.Is(err, context.DeadlineExceeded), err
 	case CopyMarker:
-		return false, s.exec(ctx, "make the slot from that of the snapshot", `SELECT pg_catalog.pg_copy_logical_replication_slot($1::text::name, $2::text::name)`, MarkerName(s.cfg.Slot), s.cfg.Slot)
+		return false, s.exec(ctx, "copy the snapshot's marker slot", `SELECT pg_catalog.pg_copy_logical_replication_slot($1::text::name, $2::text::name)`, MarkerName(s.cfg.Slot), s.cfg.Slot)
 	case ReadSnapshot:
 		return true, s.beginSnapshot(ctx, f)
 	case ProveHistory:
@@ -333,7 +333,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 		return true, d.Err
 	}
 	if f.Slot == nil || f.Slot.Active && f.Slot.ActivePID != f.Self { // one that met an error at once is free again
-		return true, replication.Transient.Problem("two_servers", "the two connections have reached different servers: the slot %q that is streamed is not the one that was looked at", s.cfg.Slot)
+		return true, replication.Transient.Problem("two_servers", "the SQL and replication connections reached different servers: they disagree about slot %q; use an address that always leads to the primary", s.cfg.Slot)
 	}
 	at := pglogrepl.LSN(f.Slot.ConfirmedFlushLSN)
 	if last.Confirmed != 0 && at > last.Confirmed {

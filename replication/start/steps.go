@@ -79,7 +79,7 @@ func (s *Session) makePublication(ctx context.Context, f *Facts) error {
 	defer cancel()
 	err := pgsession.Exec(ctx, s.sql, PublicationSQL(s.cfg, f)+"; "+firstStartCommentsSQL(s.cfg))
 	if err != nil {
-		return fmt.Errorf("make publication %q: %w", s.cfg.Publication, err)
+		return fmt.Errorf("create publication %q: %w", s.cfg.Publication, err)
 	}
 	return nil
 }
@@ -131,9 +131,9 @@ func (s *Session) create(ctx context.Context, name, options string) (at pglogrep
 	<-watched
 	switch {
 	case err != nil && timedOut:
-		return 0, "", fmt.Errorf("make replication slot %q: the server was still waiting for running transactions after %s; end them and it goes on: %w", name, timeout, context.DeadlineExceeded)
+		return 0, "", fmt.Errorf("create replication slot %q: still waiting for running transactions after %s; commit or terminate them: %w", name, timeout, context.DeadlineExceeded)
 	case err != nil:
-		return 0, "", fmt.Errorf("make replication slot %q: %w", name, err)
+		return 0, "", fmt.Errorf("create replication slot %q: %w", name, err)
 	}
 	at, err = pglogrepl.ParseLSN(result.ConsistentPoint)
 	return at, result.SnapshotName, err
@@ -183,7 +183,7 @@ func (s *Session) countRows(ctx context.Context, f *Facts) int64 {
 
 func (s *Session) makeFailover(ctx context.Context) error {
 	if _, err := s.link.Exec(ctx, "ALTER_REPLICATION_SLOT "+replication.Quote(s.cfg.Slot)+" ( FAILOVER true )").ReadAll(); err != nil {
-		return fmt.Errorf("make replication slot %q a failover slot: %w", s.cfg.Slot, err)
+		return fmt.Errorf("enable failover for replication slot %q: %w", s.cfg.Slot, err)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, cfg *Config) err
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("look for the outbox table: %w", err)
+		return fmt.Errorf("look up the outbox table: %w", err)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (j *judge) tables() {
 }
 
 func (j *judge) noTable() error {
-	return replication.Configuration.Problem("no_table", "no table of database %q matches %s; create it (outbox-relay -print-ddl shows how) or name it as schema.table", j.Database, j.cfg.Tables)
+	return replication.Configuration.Problem("no_table", "no table of database %q matches %s; set -table.include.list to your table, or create one with the SQL from outbox-relay -print-ddl", j.Database, j.cfg.Tables)
 }
 
 // routable asks whether new rows could be relayed, before the first one that cannot stops
@@ -263,7 +263,7 @@ func (j *judge) routable(t *Table) {
 		return
 	}
 	if j.cfg.Routable(t.Whole) == nil {
-		err = &replication.Remedy{Err: fmt.Errorf("the publication's column list hides a column that is needed: %w", err), SQL: j.republish(t)}
+		err = &replication.Remedy{Err: fmt.Errorf("the publication's column list omits a required column: %w", err), SQL: j.republish(t)}
 	}
 	j.note("table", j.makes() && !j.memory.HadSlot, replication.Configuration.Problem("table_columns", "%w", err))
 }
@@ -273,8 +273,8 @@ func (j *judge) unnamed(t *Table) error {
 	if j.cfg.IgnoreUnlisted || j.cfg.Routable == nil || t.Relation == nil || j.cfg.Routable(t.Relation) != nil {
 		return nil
 	}
-	return replication.Configuration.Problem("table_unnamed", "publication %q names %s, which has the columns of an outbox, and no list does: its first row will not be passed by; "+
-		"name it in table.include.list too, or take it out of the publication", j.cfg.Publication, t)
+	return replication.Configuration.Problem("table_unnamed", "publication %q includes %s, which has the columns of an outbox but is not in table.include.list, so replication will pause at its first row; "+
+		"add it to table.include.list or remove it from the publication", j.cfg.Publication, t)
 }
 
 // unfit tells why new rows of an outbox table do not come through the publication, or not
@@ -293,16 +293,16 @@ func (j *judge) unfit(t *Table) error {
 		return nil // it will be made for the table
 	case t.Kind == "p" && !p.ViaRoot:
 		return configured("publication_shape", fmt.Errorf("%s is partitioned, and publication %q sends its rows under the names of the partitions; "+
-			"to relay only some partitions, name those in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
+			"to relay only some partitions, list them in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
 	case !t.Published && t.Partition && p.ViaRoot:
-		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry partition %s under its own name; name the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not include partition %s under its own name; list the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
 			alter+"SET TABLE "+t.publicationEntry(j.cfg.Shard.Index))
 	case !t.Published:
-		return j.advisePublishing(t, fmt.Errorf("publication %q does not carry %s, and rows inserted before it does are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.publicationEntry(j.cfg.Shard.Index))
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not include %s; rows inserted before it is added are not sent", j.cfg.Publication, t), alter+"ADD TABLE "+t.publicationEntry(j.cfg.Shard.Index))
 	case j.cfg.sharded():
 		return j.checkShardFilter(t)
 	case t.Filter != "":
-		return configured("publication_shape", fmt.Errorf("publication %q hides rows of %s: it has the filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
+		return configured("publication_shape", fmt.Errorf("publication %q hides rows of %s with the row filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
 	}
 	return nil
 }
@@ -316,7 +316,7 @@ func (t *Table) unloggedPartitions() error {
 		if p.Foreign {
 			kind, way = "a foreign table", "ALTER TABLE "+t.quoted()+" DETACH PARTITION "+replication.Quote(p.Schema, p.Name)
 		}
-		words, sql = append(words, fmt.Sprintf("partition %s.%s of the outbox %s is %s, so that PostgreSQL does not replicate its rows", p.Schema, p.Name, t, kind)), append(sql, way)
+		words, sql = append(words, fmt.Sprintf("partition %s.%s of the outbox %s is %s, so PostgreSQL does not replicate its rows", p.Schema, p.Name, t, kind)), append(sql, way)
 	}
 	return configured("table_kind", errors.New(strings.Join(words, ", and ")), sql...)
 }
@@ -336,5 +336,5 @@ func (j *judge) readable() error {
 	if len(grants) == 0 {
 		return nil
 	}
-	return configured("privilege", errors.New("the rows of the outbox table are to be read, and this role may not"), grants...)
+	return configured("privilege", errors.New("this role has no permission to read the outbox table"), grants...)
 }

@@ -97,7 +97,7 @@ func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
 	}
 	if s.Err != nil {
 		w.close()
-		return Sample{At: time.Now(), Err: fmt.Errorf("watch slot %q: %w", w.cfg.Slot, s.Err)}
+		return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, s.Err)}
 	}
 	s.Tables = newRows(Decide(w.cfg, s.Facts, &Memory{HadSlot: true}))
 	return s

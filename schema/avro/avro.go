@@ -52,7 +52,7 @@ func (w *writer) Append(dst []byte, v schema.Value) ([]byte, error) {
 	return appendValue(dst, w.schema, &v)
 }
 
-var errNull = errors.New("null stands where a value is required")
+var errNull = errors.New("a required value is null")
 
 // appendValue writes a value, after its place in the union if there is one. What is
 // first in a union is what its default is.

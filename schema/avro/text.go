@@ -145,7 +145,7 @@ func (t *text) refer(full, space string, old, s *schema.Schema) error {
 	same := *s
 	same.Optional = old.Optional
 	if !same.Equal(old) {
-		return fmt.Errorf("two structures of different fields would both be named %q", full)
+		return fmt.Errorf("two records with different fields would both be named %q", full)
 	}
 	if own, name := split(full); own != "" && own == space {
 		full = name

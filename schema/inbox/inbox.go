@@ -95,11 +95,11 @@ func AdvanceSQL(ctx context.Context, tx *sql.Tx, consumer string, of Aggregate, 
 
 func advance(ctx context.Context, tx transaction, consumer string, of Aggregate, sequence int64) (bool, error) {
 	if consumer == "" || of.Type == "" || of.ID == "" {
-		return false, errors.New("note the position of an aggregate: the consumer's name, the aggregate's type or its id is empty")
+		return false, errors.New("record the position of an aggregate: the consumer name, aggregate type or aggregate id is empty")
 	}
 	moved, err := tx.exec(ctx, move, consumer, of.Type, of.ID, sequence)
 	if err != nil {
-		return false, fmt.Errorf("note that consumer %q has applied event %d of %s %q: %w", consumer, sequence, of.Type, of.ID, err)
+		return false, fmt.Errorf("record that consumer %q has applied event %d of %s %q: %w", consumer, sequence, of.Type, of.ID, err)
 	}
 	return moved > 0, nil
 }

@@ -203,7 +203,7 @@ func TestMistakes(t *testing.T) {
 		{moves("", "Order", "a", 1), "is empty"},
 		{moves("billing", "Order", "", 1), "is empty"},
 		{moves("billing", "", "a", 1), "is empty"},
-		{moves("billing", "Order", "\x00", 1), `note that consumer "billing" has applied event 1 of Order "\x00": `},
+		{moves("billing", "Order", "\x00", 1), `record that consumer "billing" has applied event 1 of Order "\x00": `},
 	} {
 		if did, err := test.step(pgtest.Bounded(t), begin(t, db)); did || err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v and %v, want %q", did, err, test.want)

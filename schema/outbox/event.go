@@ -116,7 +116,7 @@ func encodeJSON(payload any) (any, int, error) {
 	if !given {
 		var err error
 		if text, err = json.Marshal(payload); err != nil {
-			return nil, 0, fmt.Errorf("the payload can not be marshaled: %w", err)
+			return nil, 0, fmt.Errorf("cannot marshal the payload: %w", err)
 		}
 		if string(text) == "null" && isNil(payload) {
 			return nil, 0, nil
@@ -174,7 +174,7 @@ func (t Table) checkTable() error {
 	case c.ID == "" || c.Key == "" || c.RouteBy == "" || c.Payload == "":
 		return errors.New("Table.Columns lacks one of ID, Key, RouteBy and Payload; begin with schema.DefaultColumns()")
 	case t.Counters != "" && t.Sequence == "":
-		return errors.New("Table.Counters counts for a column that Table.Sequence does not name")
+		return errors.New("Table.Counters is set, but Table.Sequence is empty")
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (t Table) checkEvent(e Event) (row, error) {
 	e.ID = cmp.Or(e.ID, NewID())
 	refuse(t.checkType(e.AggregateType))
 	if e.AggregateID == "" {
-		refuse(errors.New("its aggregate id is empty, which is the record's key: without one there is no order"))
+		refuse(errors.New("its aggregate id is empty; it is the record key, which ordering depends on"))
 	}
 	refuse(t.checkSequence(e.Sequence))
 	if len(e.Extra) != len(t.Extra) {
@@ -198,7 +198,7 @@ func (t Table) checkEvent(e Event) (row, error) {
 	payload, size, err := t.Payload.encode(e.Payload)
 	refuse(err)
 	if size += len(e.AggregateID); size > t.MaxBytes {
-		refuse(fmt.Errorf("it takes %d bytes, more than %d; keep the payload elsewhere and send where it is, "+
+		refuse(fmt.Errorf("its size is %d bytes, more than %d; store the payload elsewhere and send a reference, "+
 			"or raise Table.MaxBytes with the relay's max.request.size and the topic's max.message.bytes", size, t.MaxBytes))
 	}
 	return row{e, payload}, errors.Join(errs...)
@@ -206,11 +206,11 @@ func (t Table) checkEvent(e Event) (row, error) {
 
 func (t Table) checkType(aggregateType string) error {
 	if strings.TrimSpace(aggregateType) == "" {
-		return errors.New("its aggregate type is empty, which chooses the topic")
+		return errors.New("its aggregate type is empty; it selects the topic")
 	}
 	topic := t.Topic(aggregateType)
 	if err := schema.CheckTopicName(topic); err != nil {
-		return fmt.Errorf("its aggregate type makes the topic %q, which Kafka refuses: %w", topic, err)
+		return fmt.Errorf("its aggregate type gives the invalid topic name %q: %w", topic, err)
 	}
 	return nil
 }
@@ -218,11 +218,11 @@ func (t Table) checkType(aggregateType string) error {
 func (t Table) checkSequence(n int64) error {
 	switch {
 	case t.Sequence == "" && n != 0:
-		return fmt.Errorf("it has the sequence %d, for which Table.Sequence names no column", n)
+		return fmt.Errorf("it has the sequence %d, but Table.Sequence is empty", n)
 	case t.Counters != "" && n != 0:
-		return fmt.Errorf("it has the sequence %d, but the table %s counts", n, t.Counters)
+		return fmt.Errorf("it has the sequence %d, but the counter table %s assigns sequence numbers", n, t.Counters)
 	case t.Sequence != "" && t.Counters == "" && n <= 0:
-		return fmt.Errorf("it has the sequence %d; it needs one above 0, or a table in Table.Counters that counts", n)
+		return fmt.Errorf("it has the sequence %d; set one above 0, or set Table.Counters to assign it automatically", n)
 	}
 	return nil
 }

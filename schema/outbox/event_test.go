@@ -41,26 +41,26 @@ func TestInvalidEventsAreRefused(t *testing.T) {
 		event outbox.Event
 		want  string
 	}{
-		{"no aggregate type", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = " " }), "aggregate type is empty, which chooses the topic"},
-		{"topic with a blank", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = "My Order" }), `makes the topic "outbox.event.My Order", which Kafka refuses`},
+		{"no aggregate type", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = " " }), "aggregate type is empty; it selects the topic"},
+		{"topic with a blank", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = "My Order" }), `gives the invalid topic name "outbox.event.My Order"`},
 		{"topic with a letter beyond ASCII", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = "Straße" }), `"outbox.event.Straße"`},
 		{"topic with a line break", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = "Order\n" }), `"outbox.event.Order\n"`},
 		{"topic too long", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateType = strings.Repeat("a", 249-len("outbox.event.")+1) }), "at most 249"},
 		{"topic .. by a rule", outbox.Table{Topic: func(string) string { return ".." }}, good(), `the topic ".."`},
-		{"no key", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateID = "" }), "aggregate id is empty, which is the record's key"},
-		{"not marshalable", outbox.Table{}, bad(func(e *outbox.Event) { e.Payload = math.NaN() }), "can not be marshaled: json: unsupported value"},
+		{"no key", outbox.Table{}, bad(func(e *outbox.Event) { e.AggregateID = "" }), "aggregate id is empty; it is the record key"},
+		{"not marshalable", outbox.Table{}, bad(func(e *outbox.Event) { e.Payload = math.NaN() }), "cannot marshal the payload: json: unsupported value"},
 		{"text of another type", outbox.Table{Payload: outbox.Text}, bad(func(e *outbox.Event) { e.Payload = 1 }), "a int; a column that is not JSON takes string"},
 		{"bytes of another type", outbox.Table{Payload: outbox.Bytes}, bad(func(e *outbox.Event) { e.Payload = 1 }), "a int; a column that is not JSON takes string"},
-		{"too large", outbox.Table{}, bad(func(e *outbox.Event) { e.Payload = large }), "it takes 1044484 bytes, more than 1044480; keep the payload elsewhere"},
+		{"too large", outbox.Table{}, bad(func(e *outbox.Event) { e.Payload = large }), "its size is 1044484 bytes, more than 1044480; store the payload elsewhere"},
 		{"too large as jsonb prints it", outbox.Table{MaxBytes: 20}, bad(func(e *outbox.Event) { e.Payload = []byte(`{"a":1,"b":",\\\""}`) }), "it takes 25 bytes, more than 20"},
 		{"too large with its key", outbox.Table{Payload: outbox.Bytes, MaxBytes: 4}, bad(func(e *outbox.Event) { e.Payload = "abc" }), "it takes 5 bytes, more than 4"},
-		{"sequence without a column", outbox.Table{}, bad(func(e *outbox.Event) { e.Sequence = 1 }), "sequence 1, for which Table.Sequence names no column"},
-		{"no sequence", keyed, good(), "sequence 0; it needs one above 0"},
-		{"sequence that is counted", counted, bad(func(e *outbox.Event) { e.Sequence = 1 }), "sequence 1, but the table outbox_sequence counts"},
+		{"sequence without a column", outbox.Table{}, bad(func(e *outbox.Event) { e.Sequence = 1 }), "sequence 1, but Table.Sequence is empty"},
+		{"no sequence", keyed, good(), "sequence 0; set one above 0"},
+		{"sequence that is counted", counted, bad(func(e *outbox.Event) { e.Sequence = 1 }), "sequence 1, but the counter table outbox_sequence assigns"},
 		{"extra value", outbox.Table{}, bad(func(e *outbox.Event) { e.Extra = []any{1} }), "1 extra values for the 0 extra columns"},
 		{"extra value missing", outbox.Table{Extra: []string{"tenant"}}, good(), "0 extra values for the 1 extra columns"},
 		{"table without a key", outbox.Table{Columns: columns}, good(), "Table.Columns lacks one of"},
-		{"counters without a column", outbox.Table{Counters: "c"}, good(), "that Table.Sequence does not name"},
+		{"counters without a column", outbox.Table{Counters: "c"}, good(), "but Table.Sequence is empty"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -81,9 +81,9 @@ func TestErrorTellsAllMistakes(t *testing.T) {
 	t.Parallel()
 	err := outbox.Write(t.Context(), refused{}, good(), outbox.Event{AggregateType: "Order"}, bad(func(e *outbox.Event) { e.AggregateType = "?" }))
 	want := `write to table outbox: invalid event: event 2 of 3, of aggregate "Order" "": ` +
-		"its aggregate id is empty, which is the record's key: without one there is no order\n" +
-		`event 3 of 3, of aggregate "?" "42": its aggregate type makes the topic "outbox.event.?", which Kafka refuses: ` +
-		"the topic name holds '?'; allowed are letters a to z, digits, '.', '_' and '-'"
+		"its aggregate id is empty; it is the record key, which ordering depends on\n" +
+		`event 3 of 3, of aggregate "?" "42": its aggregate type gives the invalid topic name "outbox.event.?": ` +
+		"the topic name contains '?'; only ASCII letters, digits, '.', '_' and '-' are allowed"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

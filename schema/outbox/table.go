@@ -90,7 +90,7 @@ func (t Table) number(ctx context.Context, tx transaction, rows []row) error {
 	})
 	for part := range slices.Chunk(sorted, maxRows) {
 		if err := t.reserve(ctx, tx, part, members); err != nil {
-			return fmt.Errorf("take the next numbers from table %s: %w", t.Counters, err)
+			return fmt.Errorf("allocate sequence numbers from table %s: %w", t.Counters, err)
 		}
 	}
 	return nil

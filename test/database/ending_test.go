@@ -9,9 +9,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/harness/procs"
-	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
-	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // lastResort is the statement that gives a transaction up.
@@ -53,46 +50,6 @@ func TestRowThatPostgreSQLCannotDecode(t *testing.T) {
 	p = r.stream(t)
 	r.records(t, "r1", "r3")
 	p.Stop(t)
-}
-
-// TestRowThatDoesNotFitIntoMemory is refused by the length that comes before it, with position and size.
-func TestRowThatDoesNotFitIntoMemory(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, outboxTable)
-	p := r.stream(t)
-	execAt(t, r.db.DSN, `INSERT INTO outbox VALUES ('r1', 'all', 'k', 'T', 'x')`,
-		`INSERT INTO outbox VALUES ('r2', 'all', 'k', 'T', repeat('x', 150 << 20))`, `INSERT INTO outbox VALUES ('r3', 'all', 'k', 'T', 'x')`)
-	p.MustEnd(t, exitHuman, "150 MB", "128 MB")
-	r.giveUp(t, p.Stderr())
-	p = r.stream(t)
-	if got := fmt.Sprint(ids(r.records(t, "r1", "r3"))); got != "[r1 r3]" {
-		t.Errorf("records %s, want r1 and r3 once", got)
-	}
-	p.Stop(t)
-}
-
-// TestTableHasARowThatDoesNotFitIntoMemory is the same for those who read the table.
-func TestTableHasARowThatDoesNotFitIntoMemory(t *testing.T) {
-	t.Parallel()
-	for name, options := range map[string][]string{"snapshot": {"-snapshot.mode", "initial"}, "polling": {"-mode", "polling"}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newRig(t, outboxTable)
-			if name == "polling" {
-				if err := procs.SetUpPolling(wait.Context(t, patience), proctest.Build(t, procs.RelayPackage), r.dsn, r.db.Name); err != nil {
-					t.Fatal(err)
-				}
-			}
-			execAt(t, r.db.DSN, insertInto("outbox", "r1"), `INSERT INTO outbox (id, aggregatetype, aggregateid, payload) VALUES ('r2', 'all', 'k', repeat('x', 150 << 20))`,
-				insertInto("outbox", "r3"))
-			p := r.launch(t, options...)
-			p.MustEnd(t, exitHuman, "150 MB", "128 MB", "octet_length(column::text)")
-			r.db.Exec(t, `DELETE FROM outbox WHERE octet_length(payload::text) > 128 << 20`)
-			p = r.stream(t, options...)
-			r.records(t, "r1", "r3")
-			p.Stop(t)
-		})
-	}
 }
 
 // TestOthersRowThatDoesNotFitIntoMemory comes with a publication of all tables, and is passed by without being read as a

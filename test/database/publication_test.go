@@ -24,7 +24,7 @@ func TestPublicationIsChanged(t *testing.T) {
 		repair string
 	}{
 		{name: "dropped", change: `DROP PUBLICATION outbox_relay`, ends: true, code: exitHuman, word: "publication"},
-		{name: "without the table", change: `ALTER PUBLICATION outbox_relay DROP TABLE outbox`, code: exitConfig, word: "does not carry",
+		{name: "without the table", change: `ALTER PUBLICATION outbox_relay DROP TABLE outbox`, code: exitConfig, word: "does not include",
 			repair: `ALTER PUBLICATION outbox_relay ADD TABLE outbox`},
 		{name: "without inserts", change: `ALTER PUBLICATION outbox_relay SET (publish = 'update')`, code: exitConfig, word: "does not publish inserts",
 			repair: `ALTER PUBLICATION outbox_relay SET (publish = 'insert')`},

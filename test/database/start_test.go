@@ -47,11 +47,11 @@ func TestDemotedPrimaryIsNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(t, server)
-	p.awaitRedFor(t, "it is a standby")
+	p.awaitRedFor(t, "is a standby")
 	if scalar[bool](t, r.db.DSN, `SELECT active FROM pg_replication_slots WHERE slot_name = current_database()`) {
 		t.Error("the relay reads the standby's slot")
 	}
-	r.launch(t, "-check").MustEnd(t, 1, "it is a standby")
+	r.launch(t, "-check").MustEnd(t, 1, "is a standby")
 	r.db.Exec(t, `SELECT pg_promote()`)
 	p.AwaitReady(t)
 	r.insert(t, "r2")
@@ -209,7 +209,7 @@ func TestVolumePutBack(t *testing.T) {
 	p.Stop(t)
 }
 
-var wayOut = regexp.MustCompile(`start once with (-[a-z.]+ [a-z_]+)`)
+var wayOut = regexp.MustCompile(`start once with:\\n\\t([-a-z._ ]+)`)
 
 // TestWaysOutOfASlot does what the relay says at its end, and nothing else: every row that the table holds must arrive.
 func TestWaysOutOfASlot(t *testing.T) {

@@ -42,7 +42,7 @@ var betterCases = map[string]better{
 	},
 	"conv-binary-nodelegate": {
 		reason: "Debezium fails at the first row; the table shows at once that the converter cannot take the column",
-		code:   exitConfiguration, says: "the binary converter takes bytea only, unless it has a delegate",
+		code:   exitConfiguration, says: "the binary converter supports bytea only, unless it has a delegate",
 	},
 	"conv-dbz-bytearray": {
 		reason: "Debezium's ByteArrayConverter does not take what its own connector makes of bytea, and fails at the first row",
@@ -86,15 +86,15 @@ var betterCases = map[string]better{
 	},
 	"route-by-int": {
 		reason: "Debezium fails at the first row; the table shows at once that the column is no text",
-		code:   exitConfiguration, says: `column \"num\" is of type int4; a topic is chosen by a column of a text type`,
+		code:   exitConfiguration, says: `column \"num\" is of type int4; the routing column must have a text type`,
 	},
 	"route-invalid-topic": {
 		reason: "Debezium loses the row and fails at the next one; the relay stops at it",
-		code:   exitHuman, says: "the topic name holds ' '",
+		code:   exitHuman, says: "the topic name contains ' '",
 	},
 	"timestamp-before-1970": {
 		reason: "both stop at the row; the relay says which one it is",
-		code:   exitHuman, says: "it is before 1970, which Kafka has no timestamps for",
+		code:   exitHuman, says: "is before 1970",
 	},
 	"types-temporal-structured": {
 		reason: "time.precision.mode=structured is not supported",

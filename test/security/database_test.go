@@ -243,7 +243,7 @@ func endpointIsGuarded(t *testing.T, d *database) {
 func certificateExpires(t *testing.T, d *database) {
 	r := stream(t, byPassword, d.verified()...)
 	d.certify(t, certs.Subject{Name: "server", IPs: loopback, Expired: true})
-	check(t, exitRestart, "renew the server's certificate", byPassword, d.verified()...)
+	check(t, exitRestart, "renew the server certificate", byPassword, d.verified()...)
 	mark := r.Mark()
 	d.cutOff(t)
 	r.Await(t, mark, "replication session lost, connecting again")

@@ -109,7 +109,7 @@ func (n *notes) replication(ctx context.Context) {
 func plan(steps []start.Step, d start.Decision, slot string) string {
 	words := make([]string, len(steps))
 	for i, s := range steps {
-		words[i] = string(s)
+		words[i] = s.Description()
 	}
 	text := strings.Join(words, ", then ")
 	if d.Step == start.Wait {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -28,6 +29,11 @@ var (
 // the cause. Otherwise it returns a fatal error that lists the remedies.
 func (h *Handler) reject(kind failure, err error) error {
 	causedByEvent := kind != rowFailure || errors.As(err, new(*router.RowError))
+	if discarded := h.event.checkComplete(); discarded != nil {
+		causedByEvent = false // a dead letter must hold the whole event
+		err = fmt.Errorf("%w. The event exceeds -max.row.size, so it cannot be dead-lettered either; "+
+			"to send it, raise -max.row.size (at most 128M), -max.request.size and the memory limit", err)
+	}
 	if causedByEvent && h.cfg.Errors.DeadLetters {
 		refusal := &kafka.Refusal{Stage: kafka.StageRoute, Topic: h.record.Topic, Partition: -1, Reason: kind.code, Detail: err.Error()}
 		h.buildDeadLetter()
@@ -39,6 +45,19 @@ func (h *Handler) reject(kind failure, err error) error {
 	}
 	advice := h.feed.eventAdvice(at, h.event.id(), causedByEvent)
 	return Fatal(replication.Human.Problem(kind.reason, "%s cannot be relayed: %w%s", h.describeEvent(), err, advice))
+}
+
+// checkComplete returns an error if a value of the event was discarded for its size.
+func (e *event) checkComplete() error {
+	if e.table == nil {
+		return rowlimit.Check(e.content)
+	}
+	for _, value := range e.values {
+		if err := rowlimit.Check(value.Bytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h *Handler) describeEvent() string {

@@ -96,7 +96,7 @@ func TestMessageThatCannotBeSent(t *testing.T) {
 			run.streaming(t)
 			r.db.Exec(t, fmt.Sprintf(`DO $$ BEGIN PERFORM pg_logical_emit_message(%t, 'outbox', 'geheim'); COMMIT; PERFORM pg_logical_emit_message(false, 'outbox', '%s'); END $$`, transactional, eventText(1)))
 			err := run.wait(t)
-			wantProblem(t, err, replication.Human, "its content is no JSON object")
+			wantProblem(t, err, replication.Human, "content is not a JSON object")
 			if err == nil || strings.Contains(err.Error(), "geheim") {
 				t.Fatalf("the message's content is in the error: %v", err)
 			}

@@ -23,7 +23,12 @@ func (m *Manager) openSlot(ctx context.Context, action Action) (Source, error) {
 		return nil, ErrDone
 	}
 	began := time.Now()
+	firstSession := m.memory.Position.SystemID == "" && !m.memory.Snapshotted
 	session, err := start.Open(ctx, m.cfg.Replication, &m.memory, m.report)
+	if err == nil && firstSession && session.Stream != nil && m.cfg.Replication.Snapshot == start.WhenNeeded {
+		m.report.log.Info().Str("slot", m.cfg.Replication.Slot).
+			Msg("snapshot skipped: -snapshot.mode when_needed found a usable slot; to send rows from before the slot was created, use -resend")
+	}
 	if err != nil {
 		return nil, err
 	}

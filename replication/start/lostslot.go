@@ -1,0 +1,83 @@
+package start
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// preventInvalidation explains a slot's invalidation_reason.
+func preventInvalidation(reason string) string {
+	switch reason {
+	case "idle_timeout":
+		return "Raise idle_replication_slot_timeout, or set it to 0, to prevent this"
+	case "rows_removed", "conflicting with recovery":
+		return "Set hot_standby_feedback and primary_slot_name on the standby to prevent this"
+	case "wal_level_insufficient":
+		return "Keep wal_level = logical on the primary to prevent this"
+	}
+	return "Raise max_slot_wal_keep_size to prevent this"
+}
+
+// sendAgain reports an unusable slot with the steps of a manual recovery. Deleted events come
+// last: written before the new slot exists, they could be lost again.
+//
+// The time bound is offered and never filled in, because a wrong one would skip events.
+func (j *judge) sendAgain(reason, format string, args ...any) error {
+	text := fmt.Sprintf(format, args...)
+	if micros := j.memory.Position.Last.Time; micros != 0 {
+		postgresEpoch := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+		text += ". The last confirmed transaction committed at " + postgresEpoch.Add(time.Duration(micros)*time.Microsecond).Format(time.RFC3339)
+	}
+	text += ". A snapshot resends the rows of the outbox table"
+
+	options, created := "-snapshot.mode when_needed", j.creationColumn()
+	switch {
+	case j.cfg.Selection.OrderBy != "" || j.outboxesHave(j.cfg.Selection.Position, pgtype.Int8OID, pgtype.Int4OID):
+	case created != "":
+		options += " -snapshot.order.by " + created
+	default:
+		text += ", out of order unless you add -snapshot.order.by"
+	}
+	if created != "" {
+		text += fmt.Sprintf(`. To limit duplicates, add -snapshot.where "%[1]s >= 'TIME' OR %[1]s IS NULL", `+
+			"where TIME precedes the last delivered event by more than your longest transaction", created)
+	}
+	if err := j.readable(); err != nil {
+		text += ". However, " + err.Error() + "\n"
+	} else {
+		text += ". "
+	}
+	return &replication.Remedy{
+		Err:   replication.Human.Problem(reason, "%sTo recover, stop the pruner", text),
+		Start: options,
+		Then:  "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted",
+	}
+}
+
+// creationColumn returns the timestamp column that tells when a row was written, or "".
+func (j *judge) creationColumn() string {
+	for name := range strings.FieldsSeq("created_at createdat created created_on inserted_at occurred_at occurred_on timestamp") {
+		if j.outboxesHave(name, pgtype.TimestamptzOID, pgtype.TimestampOID) {
+			return name
+		}
+	}
+	return ""
+}
+
+// outboxesHave reports whether every outbox table has the column, with one of the types.
+func (j *judge) outboxesHave(column string, types ...uint32) bool {
+	tables := j.outboxes()
+	return len(tables) > 0 && !slices.ContainsFunc(tables, func(t Table) bool {
+		if t.Whole == nil {
+			return true
+		}
+		i := t.Whole.Index(column)
+		return i < 0 || !slices.Contains(types, t.Whole.Columns[i].TypeOID)
+	})
+}
