@@ -120,7 +120,7 @@ func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, tracer *o
 func (s *settings) complete(log zerolog.Logger, metrics *health.Metrics) (relay.Config, error) {
 	config := s.relay
 	var errRouter, errRegistry error
-	config.Router, errRouter = router.New(s.router)
+	config.Router, errRouter = router.New(s.routerOptions())
 	config.Registry, errRegistry = s.registry(log, metrics.Schemas)
 	after, errTransforms := s.transforms()
 	if after != nil {

@@ -132,6 +132,7 @@ func (s *settings) declareLimits(g *options.Group) {
 	r := &s.relay
 	g.Int(&r.Limits.Records, "max.queue.size", 65536, "maximum number of unacknowledged `events`", options.AtLeast(1))
 	g.Bytes(&r.Limits.Bytes, "max.queue.size.in.bytes", 8<<20, "maximum memory for unacknowledged events, in `bytes`", options.AtLeast(1<<20))
+	s.declareRowSize(g)
 	g.Duration(&r.ShutdownTimeout, "shutdown.timeout", 20*time.Second, "how long a graceful shutdown waits for acknowledgements; keep it below the supervisor's stop timeout", options.AtLeast(time.Duration(0)))
 }
 

@@ -54,7 +54,7 @@ func TestErrorsMistakes(t *testing.T) {
 		"would be lost":                   {"-errors.tolerance", "all"},
 		"has no effect unless":            {"-errors.deadletterqueue.topic.name", "dead"},
 		"errors.tolerance":                {"-errors.tolerance", "some"},
-		"allowed are letters":             {"-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", "a b"},
+		"only ASCII letters":              {"-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", "a b"},
 		"must be an LSN":                  {"-skip.lsn", "nowhere"},
 		"metrics.max-topics":              {"-metrics.max-topics", "0"},
 		"errors.deadletterqueue.context.": {"-errors.deadletterqueue.context.headers.enable=maybe"},
