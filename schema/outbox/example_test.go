@@ -74,5 +74,5 @@ func ExampleTable() {
 	})
 	fmt.Println(err)
 	// Output:
-	// write to table events: invalid event: the event of aggregate "orders v2" "42": its aggregate type makes the topic "orders v2", which Kafka refuses: the topic name holds ' '; allowed are letters a to z, digits, '.', '_' and '-'
+	// write to table events: invalid event: the event of aggregate "orders v2" "42": its aggregate type gives the invalid topic name "orders v2": the topic name contains ' '; only ASCII letters, digits, '.', '_' and '-' are allowed
 }
