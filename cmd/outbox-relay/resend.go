@@ -104,6 +104,8 @@ func (s *settings) describeResend(topics map[string]int) string {
 		name := topic
 		if topic == "" {
 			name = s.kafka.DeadLetters.Topic + " (dead letters)"
+		} else if schema.CheckTopicName(topic) != nil {
+			name = fmt.Sprintf("%.100q (invalid topic name)", topic) // row text must not control the terminal
 		}
 		fmt.Fprintf(&b, "%10d  %s\n", topics[topic], name)
 	}

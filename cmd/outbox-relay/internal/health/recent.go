@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 const (
@@ -41,7 +42,12 @@ func (r *recentEvents) add(now time.Time, done []*kafka.Message) {
 		r.second, r.budget = now.Unix(), recentPerSecond
 	}
 	for _, m := range done[max(0, len(done)-r.budget):] {
-		e := Event{ID: printableID(m.ID()), Topic: m.Topic, Acked: now}
+		// The intended topic of a dead letter can be row text of any length.
+		topic := m.Topic
+		if len(topic) > schema.MaxTopicName {
+			topic = strings.ToValidUTF8(topic[:schema.MaxTopicName], "") + "…"
+		}
+		e := Event{ID: printableID(m.ID()), Topic: topic, Acked: now}
 		if m.Committed != 0 {
 			e.Delay = max(time.Microsecond, now.Sub(time.UnixMicro(m.Committed)))
 		}
