@@ -55,7 +55,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 		}
 		r.out, r.shrinking = r.shrinking.message(), nil
 	}
-	n, _ := r.out.Read(p) //nolint:errcheck // only io.EOF, at the end of the message
+	n, _ := r.out.Read(p) // the only error is io.EOF, at the end of the message
 	return n, nil
 }
 
