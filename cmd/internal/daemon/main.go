@@ -61,7 +61,7 @@ func Execute(ctx context.Context, name string, run Run, p Process, signals <-cha
 				first, at = s, time.Now()
 				cancel(fmt.Errorf("stopped by signal: %v", s))
 			} else if s != first || time.Since(at) >= echo {
-				fmt.Fprintf(p.Stderr, "%s: second signal (%v), leaving at once\n", name, s)
+				fmt.Fprintf(p.Stderr, "%s: second signal (%v), exiting immediately\n", name, s)
 				return Restart
 			}
 		}

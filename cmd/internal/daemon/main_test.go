@@ -79,8 +79,8 @@ func TestSecondSignal(t *testing.T) {
 	}{
 		{"at the same moment", syscall.SIGTERM, 0, ""},
 		{"just within a second", syscall.SIGTERM, time.Second - 1, ""},
-		{"after a second", syscall.SIGTERM, time.Second, "prog: second signal (terminated), leaving at once\n"},
-		{"of another kind", os.Interrupt, 0, "prog: second signal (interrupt), leaving at once\n"},
+		{"after a second", syscall.SIGTERM, time.Second, "prog: second signal (terminated), exiting immediately\n"},
+		{"of another kind", os.Interrupt, 0, "prog: second signal (interrupt), exiting immediately\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			signals, left := make(chan os.Signal), make(chan struct{})

@@ -31,8 +31,8 @@ type Config struct{ Level, Format string }
 
 // Declare declares them.
 func (c *Config) Declare(g *options.Group) {
-	g.String(&c.Level, "log.level", "info", "least important lines that are logged", options.OneOf("trace", "debug", "info", "warn", "error"))
-	g.String(&c.Format, "log.format", Auto, "auto: console on a terminal, else json", options.OneOf(Auto, Console, JSON))
+	g.String(&c.Level, "log.level", "info", "minimum log level", options.OneOf("trace", "debug", "info", "warn", "error"))
+	g.String(&c.Format, "log.format", Auto, "log format; auto is console on a terminal, otherwise json", options.OneOf(Auto, Console, JSON))
 }
 
 // TimeFormat is RFC 3339 with milliseconds.

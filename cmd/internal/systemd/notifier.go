@@ -30,7 +30,7 @@ func Report(ctx context.Context, env []string, ready func() error, log zerolog.L
 	if socket == "" {
 		return
 	}
-	trouble := logging.NewRepeated(log, "systemd is not told how the program is", "systemd is told again how the program is")
+	trouble := logging.NewRepeated(log, "cannot send the status to systemd", "status notifications to systemd resumed")
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {

@@ -19,7 +19,7 @@ const askTimeout = 5 * time.Second
 
 // ErrPassword is returned by Ask for an endpoint that answers those only who know a password (basic_auth_users). It
 // is alive, but whether it is ready it does not tell.
-var ErrPassword = errors.New("the endpoint asks for a password")
+var ErrPassword = errors.New("the endpoint requires a password")
 
 // Ask sends GET path to the daemon on this machine that serves with this configuration, and returns its answer's first
 // lines, or as error why it is not well: nobody listens, no answer comes within 5 s, or the answer is not 200. It is for
@@ -34,7 +34,7 @@ func Ask(ctx context.Context, c Config, path string) (answer string, err error) 
 	url := scheme + "://" + c.ListenAddress + path // an address without a host is this machine
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return "", fmt.Errorf("ask %s: %w", url, err)
+		return "", fmt.Errorf("GET %s: %w", url, err)
 	}
 	client := &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -43,18 +43,18 @@ func Ask(ctx context.Context, c Config, path string) (answer string, err error) 
 	}}
 	response, err := client.Do(request)
 	if err != nil {
-		return "", fmt.Errorf("ask what runs at this -web.listen-address: %w", err)
+		return "", fmt.Errorf("health check failed: %w; check that the process is running and uses the same -web.listen-address", err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 	text := strings.TrimSpace(string(body))
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("read the answer of %s: %w", url, err)
+		return "", fmt.Errorf("read the response of %s: %w", url, err)
 	case response.StatusCode == http.StatusUnauthorized:
-		return "", fmt.Errorf("ask %s: %w", url, ErrPassword)
+		return "", fmt.Errorf("GET %s: %w", url, ErrPassword)
 	case response.StatusCode != http.StatusOK:
-		return "", fmt.Errorf("%s answers %s: %s", url, response.Status, text)
+		return "", fmt.Errorf("%s returned %s: %s", url, response.Status, text)
 	}
 	return text, nil
 }

@@ -47,8 +47,8 @@ type Config struct {
 // Declare declares the options of the endpoint. address is the default.
 func (c *Config) Declare(g *options.Group, address string) {
 	g.String(&c.ListenAddress, "web.listen-address", address, "`host:port` for /metrics, /livez, /readyz and /status", options.NotEmpty())
-	g.String(&c.ConfigFile, "web.config.file", "", "`file` with TLS and passwords for the endpoint, in the form of Prometheus' exporters")
-	g.Bool(&c.PProf, "web.pprof", false, "serve Go's profiles under /debug/pprof/")
+	g.String(&c.ConfigFile, "web.config.file", "", "`file` that enables TLS and basic authentication, in the Prometheus exporter-toolkit format")
+	g.Bool(&c.PProf, "web.pprof", false, "serve pprof profiles under /debug/pprof/")
 }
 
 const (
@@ -93,8 +93,8 @@ func (s *Server) Listen(ctx context.Context) error {
 	}
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.config.ListenAddress)
 	if err != nil {
-		return fmt.Errorf("listen for HTTP on %q: %w; -web.listen-address is host:port of this machine, as 127.0.0.1:9290, or :9290 for all of its addresses. "+
-			"Another relay or pruner may run here already", s.config.ListenAddress, err)
+		return fmt.Errorf("listen for HTTP on %q: %w; another relay or pruner may be using the port. "+
+			"Set -web.listen-address to a free local host:port, such as 127.0.0.1:9290, or :9290 for all interfaces", s.config.ListenAddress, err)
 	}
 	s.listener = l
 	return nil
