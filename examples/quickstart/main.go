@@ -1,7 +1,6 @@
-// Command quickstart shows the relay at work on a machine that has nothing but Go. It starts a PostgreSQL server, an
-// in-process broker that speaks Kafka's protocol, and the real outbox-relay between them; it sells with the order service of
-// examples/orders, which writes orders and their events in one transaction, and prints each event when that example's billing
-// has it. Nothing is left behind when it ends.
+// Command quickstart demonstrates the relay on a machine that has only Go. It starts a PostgreSQL server, an in-process
+// Kafka-compatible broker and the real outbox-relay, runs the order service and billing consumer of examples/orders, and
+// prints each Kafka record. It removes its servers and files when it exits.
 package main
 
 import (
@@ -28,12 +27,17 @@ import (
 )
 
 func main() {
-	mode := flag.String("mode", "replication", "how the relay reads the outbox: replication or polling")
-	flag.Parse()
+	o, err := parseOptions(os.Args[1:], os.Stderr)
+	if errors.Is(err, flag.ErrHelp) {
+		return
+	}
+	if err != nil {
+		os.Exit(2)
+	}
 	forgetEnvironment()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Stdout, *mode); err != nil {
+	if err := run(ctx, os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, "quickstart:", err)
 		os.Exit(1)
 	}
@@ -53,10 +57,10 @@ func forgetEnvironment() {
 const startTimeout = 5 * time.Minute
 
 // run starts the parts, each after those it needs, and sells until ctx is done.
-func run(ctx context.Context, out io.Writer, mode string) (err error) {
+func run(ctx context.Context, out io.Writer, o options) (err error) {
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	fmt.Fprintln(out, "starting PostgreSQL (fetched once if none is installed) ...")
+	fmt.Fprintln(out, "starting PostgreSQL (downloaded once if none is installed) ...")
 	// A commit waits for the disk, as it would in production; the test servers of this package skip that.
 	database, err := pgserver.Start(starting, pgserver.Config{Settings: map[string]string{"fsync": "on", "full_page_writes": "on"}})
 	if err != nil {
@@ -73,23 +77,24 @@ func run(ctx context.Context, out io.Writer, mode string) (err error) {
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing depends on it
 	defer db.Close()
-	if mode == string(polling.Polls) {
-		if err := setUpPolling(starting, conn); err != nil {
-			return err
-		}
+	if err := setUpProgress(starting, conn, o.mode); err != nil {
+		return err
 	}
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DefaultNumPartitions(3))
 	if err != nil {
 		return fmt.Errorf("start the broker: %w", err)
 	}
 	defer broker.Close()
-	r, err := startRelay(starting, out, mode, dsn, broker.ListenAddrs())
+	r, err := startRelay(starting, out, o, dsn, broker.ListenAddrs())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.stop()) }()
-	s := &shop{out: out, conn: conn, committed: map[string]time.Time{}}
-	return s.trade(ctx, db, broker.ListenAddrs(), r.Done())
+	s := &shop{out: out, conn: conn, once: o.once, committed: map[string]time.Time{}}
+	if err := s.trade(ctx, db, broker.ListenAddrs(), r.Done()); err != nil {
+		return err
+	}
+	return s.report(context.WithoutCancel(ctx))
 }
 
 // connect makes the tables of both sides in one database, which is enough for an example.
@@ -108,13 +113,19 @@ func connect(ctx context.Context, dsn string) (*pgx.Conn, *sql.DB, error) {
 	return conn, db, err
 }
 
-// setUpPolling does what outbox-relay -mode polling -print-ddl prints.
-func setUpPolling(ctx context.Context, conn *pgx.Conn) error {
-	setup := polling.Setup{Name: "outbox_relay", Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: []string{"public.outbox"}}
+// setUpProgress runs the SQL that outbox-relay -print-ddl prints with -mode polling or -slot.recover.
+func setUpProgress(ctx context.Context, conn *pgx.Conn, mode polling.Mode) error {
+	setup := polling.Setup{
+		Name:     "outbox_relay",
+		Progress: polling.DefaultProgress,
+		Position: polling.DefaultPosition,
+		Tables:   []string{"public.outbox"},
+		Recover:  mode != polling.Polls,
+	}
 	statements, err := setup.SQL()
 	for _, sql := range statements {
 		if _, err := conn.Exec(ctx, sql); err != nil {
-			return fmt.Errorf("set up polling: %w", err)
+			return fmt.Errorf("set up the progress table: %w", err)
 		}
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -23,31 +24,35 @@ type relay struct {
 var listens = regexp.MustCompile(`"listen":"`)
 
 // startRelay builds the program, starts it and waits until it is ready.
-func startRelay(ctx context.Context, out io.Writer, mode, dsn string, brokers []string) (_ *relay, err error) {
+func startRelay(ctx context.Context, out io.Writer, o options, dsn string, brokers []string) (_ *relay, err error) {
 	r := &relay{}
 	if r.dir, err = os.MkdirTemp("", "outbox-quickstart-"); err != nil {
-		return nil, fmt.Errorf("make a folder for the relay: %w", err)
+		return nil, fmt.Errorf("create a directory for the relay: %w", err)
 	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.close())
 		}
 	}()
-	fmt.Fprintln(out, "building outbox-relay ...")
-	path, err := procs.Build(ctx, procs.RelayPackage, r.dir)
-	if err != nil {
-		return nil, err
+	path := o.relay
+	if path == "" {
+		fmt.Fprintln(out, "building outbox-relay ...")
+		if path, err = procs.Build(ctx, procs.RelayPackage, r.dir); err != nil {
+			return nil, err
+		}
 	}
-	// Billing wants each event's number in its order. The rest could stay at its defaults, but that the topics are made
-	// as needed and that the endpoint takes a free port.
+	// Billing needs the sequence header, and the output shows the event type.
 	args := []string{
-		"-mode=" + mode,
+		"-mode=" + string(o.mode),
 		"-database.url=" + dsn,
-		"-table.fields.additional.placement=sequence:header",
+		"-table.fields.additional.placement=sequence:header,type:header:" + typeHeader,
 		"-bootstrap.servers=" + strings.Join(brokers, ","),
 		"-topic.creation.enable",
 		"-web.listen-address=127.0.0.1:0",
 		"-log.format=json",
+	}
+	if o.mode != polling.Polls {
+		args = append(args, "-slot.recover", "-slot.create")
 	}
 	if r.Proc, err = procs.Start(procs.Config{Path: path, Args: args}); err != nil {
 		return nil, err
@@ -73,7 +78,7 @@ func (r *relay) stop() error {
 	defer cancel()
 	code, err := r.Stop(ctx)
 	if err == nil && code != 0 {
-		err = fmt.Errorf("the relay ended with exit code %d; its last lines:\n%s", code, r.Tail(20))
+		err = fmt.Errorf("the relay exited with code %d; its last lines:\n%s", code, r.Tail(20))
 	}
 	return errors.Join(err, r.close())
 }

@@ -19,23 +19,33 @@ import (
 const (
 	metadataAge  = 100 * time.Millisecond // to find the topic soon after the relay has made it
 	drainTimeout = 30 * time.Second       // for events under way to arrive; they take milliseconds
-	eventsEach   = 3                      // of an order
+	onceOrders   = 200                    // orders that -once writes
+	onceItems    = 3                      // items added to each of them, for 1,000 events in all
 )
 
 // shop sells an order a second. One goroutine owns it; billing has another one.
 type shop struct {
 	out       io.Writer
 	conn      *pgx.Conn
+	once      bool                 // write onceOrders without a pause, and print no records
 	orders    int                  // so far
-	open      int                  // events that have not arrived
+	written   int                  // events committed
+	billed    int                  // events that billing has applied
+	received  []event              // records read from Kafka
 	committed map[string]time.Time // of each order
 }
 
-var errEnded = errors.New("the relay ended by itself")
+var errEnded = errors.New("the relay exited unexpectedly")
 
 // trade sells until ctx is done, and waits for what was committed by then.
 func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnded <-chan struct{}) error {
-	client, err := billing.NewClient(brokers, kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(metadataAge), kgo.MetadataMaxAge(metadataAge))
+	discovery := []kgo.Opt{kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(metadataAge), kgo.MetadataMaxAge(metadataAge)}
+	records, err := watch(brokers, discovery)
+	if err != nil {
+		return err
+	}
+	defer records.close()
+	client, err := billing.NewClient(brokers, discovery...)
 	if err != nil {
 		return err
 	}
@@ -56,18 +66,33 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 		for range billingEnded { // it still uses the client
 		}
 	}()
-	fmt.Fprint(s.out, "A shop sells an order a second. Each has three events: it is placed, an item is added, it is shipped.\n"+
-		"A line is an event that a consumer has read from Kafka, with the time since its commit. Ctrl-C ends it.\n\n")
-	tick := time.NewTicker(time.Second)
+	interval := time.Second
+	if s.once {
+		interval = time.Millisecond
+		fmt.Fprintf(s.out, "relaying the events of %d orders ...\n", onceOrders)
+	} else {
+		fmt.Fprint(s.out, "A shop commits one order per second, with three events. Each line is a record read from Kafka. Ctrl-C stops it.\n\n")
+		fmt.Fprintf(s.out, columns, "TOPIC", "KEY", "HEADER id", "HEADER "+typeHeader, "LATENCY", "VALUE")
+	}
+	ctx, finish := context.WithCancel(ctx)
+	defer finish()
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	var late <-chan time.Time
-	for stopping := ctx.Done(); stopping != nil || s.open > 0; {
+	for stopping := ctx.Done(); stopping != nil || s.pending() > 0; {
 		select {
 		case <-tick.C:
 			// A transaction that has begun is finished: cut off in its commit, it would leave open what must arrive.
 			err = s.sell(context.WithoutCancel(ctx))
-		case e := <-billed:
-			s.show(e)
+			if s.once && s.orders == onceOrders {
+				tick.Stop()
+				finish()
+			}
+		case e := <-records.events:
+			s.receive(e)
+		case err = <-records.failed:
+		case <-billed:
+			s.billed++
 		case err = <-billingEnded:
 		case <-relayEnded:
 			err = errEnded
@@ -75,24 +100,30 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 			stopping, late = nil, time.After(drainTimeout)
 			tick.Stop()
 		case <-late:
-			err = fmt.Errorf("%d events have not arrived", s.open)
+			err = fmt.Errorf("%d events have not arrived", s.pending())
 		}
 		if err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(s.out, "\n%d orders, and all of their events have arrived\n", s.orders)
 	return nil
 }
+
+// pending counts the events that the slower of the two consumers has not received.
+func (s *shop) pending() int { return s.written - min(s.billed, len(s.received)) }
 
 // sell takes an order through its life in one transaction.
 func (s *shop) sell(ctx context.Context) error {
 	s.orders++
 	id := strconv.Itoa(s.orders)
-	s.open += eventsEach
+	items := 1
+	if s.once {
+		items = onceItems
+	}
+	s.written += items + 2 // with OrderPlaced and OrderShipped
 	return pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
 		err := service.Place(ctx, tx, id, 1250)
-		if err == nil {
+		for i := 0; i < items && err == nil; i++ {
 			err = service.Add(ctx, tx, id, 300)
 		}
 		if err == nil {
@@ -103,8 +134,14 @@ func (s *shop) sell(ctx context.Context) error {
 	})
 }
 
-func (s *shop) show(e billing.Event) {
-	s.open--
-	took := time.Since(s.committed[e.Order])
-	fmt.Fprintf(s.out, "%s  %7.2f ms  order %-4s  after event %d: %-8s  %4d cents\n", time.Now().Format("15:04:05.000"), took.Seconds()*1000, e.Order, e.Sequence, e.State, e.Total)
+// columns is the layout of a printed record.
+const columns = "%-18s  %-3s  %-36s  %-16s  %9s  %s\n"
+
+// receive stores a record for the final report, and prints it.
+func (s *shop) receive(e event) {
+	e.latency = e.arrived.Sub(s.committed[e.Key])
+	s.received = append(s.received, e)
+	if !s.once {
+		fmt.Fprintf(s.out, columns, e.topic, e.Key, e.ID, e.Type, milliseconds(e.latency), e.Value)
+	}
 }
