@@ -156,7 +156,7 @@ func TestMisusePanics(t *testing.T) {
 		"add while closed":       {func(t *offsets.Tracker) { t.Add(3) }, "Add(3)"},
 		"negative add":           {func(t *offsets.Tracker) { t.Begin(); t.Add(-1) }, "Add(-1)"},
 		"commit without begin":   {func(t *offsets.Tracker) { t.Commit(0x200) }, "Commit(200) without Begin"},
-		"end goes backwards":     {func(t *offsets.Tracker) { t.Begin(); t.Commit(0x50) }, "ends at 50, behind 64"},
+		"end goes backwards":     {func(t *offsets.Tracker) { t.Begin(); t.Commit(0x50) }, "ends at 50, before 64"},
 		"ack of nothing":         {func(t *offsets.Tracker) { t.Begin(); t.Add(1); t.Ack(1, 0) }, "nothing acknowledged"},
 		"ack of an unknown":      {func(t *offsets.Tracker) { t.Ack(7, 1) }, "Ack(7, 1)"},
 		"ack of number zero":     {func(t *offsets.Tracker) { t.Ack(0, 1) }, "Ack(0, 1)"},
