@@ -45,7 +45,7 @@ test: tools ## Run all tests, the product's with the race detector, against real
 	cd test/deploy/lint && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
 
 .PHONY: docs
-docs: ## Make what is generated in docs/ and deploy/ again
+docs: ## Regenerate the generated parts of docs/ and deploy/
 	$(GO) test -p 1 ./cmd/outbox-relay ./cmd/outbox-pruner -run TestMetricsDocument -count=1 -args -update
 	$(GO) test ./test/deploy -run 'TestPrometheusRule|TestComposePollingSQL' -count=1 -args -update
 	$(GO) test ./test/docs -run TestConfigurationReference -count=1 -args -update
@@ -66,7 +66,7 @@ lint: ## Run golangci-lint on the code added or changed since the commit named i
 	cd test/deploy/lint && $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION) run
 
 .PHONY: quickstart
-quickstart: ## Show the relay at work on servers of its own; ARGS=-mode=polling without a slot
+quickstart: ## Run a demo on temporary servers; ARGS=-once for a short verified run, ARGS=-mode=polling without a slot
 	@$(GO) build -o bin/quickstart ./examples/quickstart
 	@bin/quickstart $(ARGS)
 
@@ -75,7 +75,7 @@ bench: ## Measure the relay beside pg_recvlogical (and Debezium) on servers of i
 	$(GO) run ./test/bench $(if $(QUICK),-quick) $(ARGS)
 
 .PHONY: soak
-soak: tools ## Run ROUNDS of faults drawn from SEED (each round counts it up); a failing round prints its seed
+soak: tools ## Run ROUNDS of random faults, starting from SEED; a failing round prints its seed
 	$(GO) run ./test/soak -rounds $(or $(ROUNDS),15) -seed $(or $(SEED),0) $(ARGS)
 
 .PHONY: microbench
@@ -92,5 +92,5 @@ fuzz: ## Run every fuzz target for 30 seconds
 	done
 
 .PHONY: clean
-clean: ## Remove what make build has made
+clean: ## Remove bin/ and dist/
 	rm -rf bin dist
