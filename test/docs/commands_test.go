@@ -2,11 +2,13 @@ package docs_test
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,7 +49,7 @@ outbox-relay() {
 outbox-pruner() {
 	case " $* " in
 	*" -print-"* | *" -help"* | *" -version"*) command outbox-pruner "$@" ;;
-	*) command outbox-pruner "$@" -once -database.password.file= -database.url='postgres://nobody@127.0.0.1:1/none?sslmode=disable' || [ $? = 1 ] ;;
+	*) command outbox-pruner "$@" -once -database.password.file= -database.url="$DATABASE_URL" || [ $? = 1 ] ;;
 	esac || failed=1
 }
 set -o pipefail; `
@@ -63,7 +65,7 @@ var (
 // stands for what the reader knows, and is left out.
 func commandLines(text string) []string {
 	var lines []string
-	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", " …", "").Replace(text)) {
+	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", "|\n", "| ", " …", "").Replace(text)) {
 		line = strings.TrimSpace(line)
 		if option.MatchString(line) {
 			line = "outbox-relay " + line
@@ -76,6 +78,31 @@ func commandLines(text string) []string {
 	return lines
 }
 
+// unavailableServer returns the address of a listener that closes every connection. Commands that connect get it instead
+// of a database that may be running on this machine.
+func unavailableServer(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			if err := conn.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	t.Cleanup(func() {
+		if err := listener.Close(); err != nil {
+			t.Error(err)
+		}
+		accepting.Wait()
+	})
+	return listener.Addr().String()
+}
+
 // TestCommands gives every command line of the documents that starts one of the programs to that program.
 func TestCommands(t *testing.T) {
 	t.Parallel()
@@ -86,6 +113,7 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	programs := []string{filepath.Dir(proctest.Build(t, procs.RelayPackage)), filepath.Dir(proctest.Build(t, prunerPackage)), os.Getenv("PATH")}
+	database := "postgres://outbox_relay@" + unavailableServer(t) + "/shop?sslmode=disable"
 	try := func(d document, b block, line string) {
 		t.Run(fmt.Sprintf("%s:%d", d.path, b.line), func(t *testing.T) {
 			t.Parallel()
@@ -99,7 +127,9 @@ func TestCommands(t *testing.T) {
 			cmd.Dir = dir
 			cmd.Env = []string{
 				"PATH=" + strings.Join(programs, ":"), "BROKERS=localhost:9092", "KAFKA=localhost:9092",
-				"DATABASE_URL=postgres://outbox_relay@localhost/shop", "DB=postgres://postgres@localhost/shop",
+				"DATABASE_URL=" + database, "DB=" + database, "ADMIN_URL=" + database, "DIRECT_URL=" + database,
+				"REGISTRY_URL=http://localhost:8081",
+				"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 			}
 			if said, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", line, err, said)
