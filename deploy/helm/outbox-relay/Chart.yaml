@@ -1,6 +1,6 @@
 apiVersion: v2
 name: outbox-relay
-description: Publishes a PostgreSQL outbox table to Kafka from the WAL, and prunes it
+description: CDC relay from a PostgreSQL outbox table to Kafka, with a pruner for delivered rows
 type: application
 version: 0.0.0-dev
 appVersion: 0.0.0-dev

@@ -96,7 +96,7 @@ var someOptions = []options.Setting{
 // newPage makes a page of a relay, with nothing in the past.
 func newPage(f *fake) *Page {
 	return New(Config{
-		Status: f.Status, Log: &logging.Recent{}, Version: "1.0.0",
+		Status: f.Status, Log: &logging.Recent{}, Version: "0.0.0-dev",
 		Slot: f.now.Slot, Database: "outbox_relay@db.internal:5432/shop", Brokers: []string{"kafka-1:9092", "kafka-2:9092"}, Options: someOptions,
 	})
 }

@@ -12,7 +12,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
-      # Exit codes 2 and 3: trying again does not help.
+      # Exit codes 2 and 3: a retry does not help.
       podFailurePolicy:
         rules:
           - action: FailJob
