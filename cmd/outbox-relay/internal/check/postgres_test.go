@@ -44,7 +44,7 @@ var brokenDatabases = []broken{
 	{name: "partitions under their own names", sql: "DROP TABLE outbox; CREATE TABLE outbox (id uuid, aggregatetype text, aggregateid text, type text, payload jsonb) PARTITION BY LIST (type); ALTER PUBLICATION outbox_relay ADD TABLE outbox",
 		check: "postgresql.publication", level: check.Error, code: 2, message: "partitioned", mends: true},
 	{name: "another outbox in the publication", sql: "CREATE TABLE other (LIKE outbox); ALTER PUBLICATION outbox_relay ADD TABLE other",
-		check: "postgresql.table", level: check.Warning, message: "names public.other, which has the columns of an outbox"},
+		check: "postgresql.table", level: check.Warning, message: "includes public.other, which has the columns of an outbox"},
 	{name: "row filter", sql: "ALTER PUBLICATION outbox_relay SET TABLE outbox WHERE (type = 'x')", check: "postgresql.publication", level: check.Error, code: 2, message: "hides rows", mends: true},
 	{name: "column list", sql: "ALTER PUBLICATION outbox_relay SET TABLE outbox (id, aggregatetype, aggregateid)", check: "postgresql.table", level: check.Error, code: 2, message: "column list omits", mends: true},
 	{name: "no table", sql: "DROP TABLE outbox", check: "postgresql.table", level: check.Error, code: 2, message: "no table of database"},
