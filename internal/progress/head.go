@@ -24,20 +24,27 @@ func (o *Observation) Head(c *Cursor) Head {
 	return h
 }
 
-// maxAboveHead bounds the rows that CheckHead examines.
-const maxAboveHead = 1_000_000
+const (
+	// maxAboveHead bounds the rows that CheckHead examines.
+	maxAboveHead = 1_000_000
+	// belowHead is how many earlier positions it includes, because the transactions that reused
+	// the head's own position and the later ones may have been rolled back.
+	belowHead = 1000
+)
 
-// CheckHead returns a Mixed reset if a position from the head on has gained a second row.
+// CheckHead returns a Mixed reset if a position near or above the head has gained a second row.
 // It stops at done, because unread rows will be sent in any case. The zero Head checks nothing.
 func (t *Table) CheckHead(ctx context.Context, conn *pgx.Conn, h Head, done int64) (*Reset, error) {
 	if h.Seen.Next == 0 {
 		return nil, nil
 	}
 	var shared int64
+	// Below the head, rows may share a position since an earlier repair. A table rewrite makes all of them recent.
 	err := conn.QueryRow(ctx, t.SQL(`SELECT coalesce(min(at), 0) FROM (SELECT at FROM (
-			SELECT $position AS at, $position > $1::int8 OR $recent AS added FROM $outbox
-			WHERE $position BETWEEN greatest($1::int8, 1) AND $3::int8 ORDER BY 1 LIMIT $2::int8) newest
-		GROUP BY at HAVING count(*) > 1 AND bool_or(added)) shared`, "$recent", h.Seen.newerSQL()), h.Position, maxAboveHead, max(done, h.Position)).Scan(&shared)
+			SELECT $position AS at, $recent AS recent FROM $outbox
+			WHERE $position BETWEEN $4::int8 AND $3::int8 ORDER BY 1 LIMIT $2::int8) newest
+		GROUP BY at HAVING count(*) > 1 AND (at > $1::int8 OR bool_or(recent) AND (at = $1::int8 OR NOT bool_and(recent)))) shared`,
+		"$recent", h.Seen.newerSQL()), h.Position, maxAboveHead, max(done, h.Position), max(h.Position-belowHead, 1)).Scan(&shared)
 	if err != nil {
 		return nil, fmt.Errorf("check the positions of %s: %w", t.Name, err)
 	}

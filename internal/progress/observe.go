@@ -62,10 +62,7 @@ const observeSQL = `SELECT json_build_object(
 
 // ObserveSQL returns a query for one JSON value that decodes into an Observation.
 func (t *Table) ObserveSQL(c *Cursor, depth Depth) string {
-	top := c.Done
-	if c.Anchor != nil {
-		top = c.Anchor.Position
-	}
+	top := c.top()
 	return t.SQL(observeSQL,
 		"$match", t.matchSQL(c.Anchor),
 		"$bottom", strconv.FormatInt(max(1, min(top, c.Vacated()+1)), 10),
@@ -73,6 +70,14 @@ func (t *Table) ObserveSQL(c *Cursor, depth Depth) string {
 		"$depth", strconv.Itoa(int(depth)),
 		"$vacated", strconv.FormatInt(c.Vacated(), 10),
 		"$done", strconv.FormatInt(c.Done, 10))
+}
+
+// top returns the highest position that an observation examines.
+func (c *Cursor) top() int64 {
+	if c.Anchor != nil {
+		return c.Anchor.Position
+	}
+	return c.Done
 }
 
 // Observe runs ObserveSQL.
@@ -100,6 +105,20 @@ func (o *Observation) Vacant(c *Cursor) int64 {
 		return c.Settled()
 	}
 	return min(o.Lowest-1, c.Settled())
+}
+
+// Pruned returns the covered positions among and above the observed rows that have lost their
+// row. Once they are skipped, a row that reuses one is found however late it commits.
+// The observation must have been made with c.
+func (o *Observation) Pruned(c *Cursor) (pruned Ranges) {
+	hi := min(c.top(), c.Settled())
+	for _, r := range o.Rows {
+		if hole := (Range{r.Position + 1, hi}); hole.Len() > 0 && c.Skipped.Within(hole.Lo, hole.Hi).Count() < hole.Len() {
+			pruned.Add(hole)
+		}
+		hi = min(hi, r.Position-1)
+	}
+	return pruned
 }
 
 // widen returns the most recent 64-bit transaction id that ends in xid.

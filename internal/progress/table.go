@@ -26,15 +26,23 @@ type Table struct {
 // Describe looks up an outbox table.
 func (s Store) Describe(ctx context.Context, conn *pgx.Conn, oid uint32) (*Table, error) {
 	t := &Table{Origin: Origin{Table: oid}, Position: s.Position}
+	var other string // a sequence that the column's default uses instead
 	err := conn.QueryRow(ctx, `SELECT n.nspname::text, c.relname::text, a.attidentity = 'a', sequence,
-			(SELECT system_identifier::text FROM pg_control_system())
+			(SELECT system_identifier::text FROM pg_control_system()),
+			coalesce((SELECT max((pg_identify_object(d.refclassid, d.refobjid, 0)).identity) FROM pg_catalog.pg_attrdef f
+				JOIN pg_catalog.pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass
+				JOIN pg_catalog.pg_sequence ON seqrelid = d.refobjid
+				WHERE f.adrelid = c.oid AND f.adnum = a.attnum HAVING NOT bool_or(seqrelid = sequence::regclass)), '')
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 			JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $2,
 			pg_get_serial_sequence(c.oid::regclass::text, a.attname) sequence
 		WHERE c.oid = $1 AND sequence IS NOT NULL`, oid, s.Position).
-		Scan(&t.Name.Schema, &t.Name.Table, &t.Generated, &t.Sequence, &t.Origin.System)
+		Scan(&t.Name.Schema, &t.Name.Table, &t.Generated, &t.Sequence, &t.Origin.System, &other)
 	if err != nil {
 		return nil, fmt.Errorf("look up the sequence of column %s in table %d: %w", s.Position, oid, err)
+	}
+	if other != "" {
+		return nil, t.foreignDefault(other)
 	}
 	err = replication.EachColumn(ctx, conn, []uint32{oid}, func(a replication.Attribute) {
 		if !a.Generated {
@@ -45,6 +53,15 @@ func (s Store) Describe(ctx context.Context, conn *pgx.Conn, oid uint32) (*Table
 		return nil, fmt.Errorf("look up the columns of %s: %w", t.Name, err)
 	}
 	return t, nil
+}
+
+// foreignDefault is the error for a position column that is numbered by a sequence that nobody watches.
+func (t *Table) foreignDefault(sequence string) error {
+	return &replication.Remedy{
+		Err: replication.Configuration.Problem("polling_setup", "column %s of %s owns sequence %s, but its default uses %s, so reused positions would go unnoticed",
+			t.Position, t.Name, t.Sequence, sequence),
+		SQL: []string{"ALTER SEQUENCE " + t.Sequence + " OWNED BY NONE", "ALTER SEQUENCE " + sequence + t.SQL(" OWNED BY $outbox.$position")},
+	}
 }
 
 // SQL expands $outbox, $position, $table_oid, $sequence_oid and $last in a statement, along

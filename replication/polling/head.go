@@ -10,17 +10,20 @@ import (
 type headWatch struct {
 	current progress.Head
 	next    progress.Head
+	last    int64      // the sequence's value when next was seen
 	writers writerWait // that were open when next was seen
 }
 
 // advanceHead takes one step. It halts polling if two rows share a position.
-func (s *Source) advanceHead(ctx context.Context, o *outbox, now progress.Head) error {
+func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *progress.Observation) error {
 	w := &o.head
 	if !w.writers.started {
-		if now.Position <= w.current.Position {
+		now := seen.Head(&o.read)
+		if now.Position <= w.current.Position && seen.Last == w.last {
 			return nil
 		}
-		w.next = now
+		now.Position = max(now.Position, w.current.Position)
+		w.next, w.last = now, seen.Last
 	}
 	if ended, err := w.writers.ended(ctx, s.conn, []uint32{o.oid}); !ended {
 		return err
@@ -36,6 +39,6 @@ func (s *Source) advanceHead(ctx context.Context, o *outbox, now progress.Head) 
 	if reset != nil {
 		return s.handleReset(ctx, o, reset, nil)
 	}
-	*w = headWatch{current: w.next}
+	*w = headWatch{current: w.next, last: w.last}
 	return nil
 }

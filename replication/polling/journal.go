@@ -10,6 +10,7 @@ const (
 	advanced                // positions up to it were allocated, and have no visible row
 	gapsClosed              // no open transaction can fill a gap up to it
 	vacated                 // the table has no row up to it
+	pruned                  // the table has no row from entry.from to it
 	snapshotted             // the rows that predate the setup were read, or are not wanted
 )
 
@@ -18,6 +19,7 @@ type entry struct {
 	of     *outbox
 	kind   step
 	at     int64
+	from   int64 // only for pruned
 	count  int64
 	anchor *progress.Anchor // applies after the last step
 }
@@ -35,6 +37,8 @@ func (e *entry) apply(c *progress.Cursor, n int64) {
 		c.CloseGaps(e.at, e.of.numbered.SkippedLimit())
 	case vacated:
 		c.Vacate(e.at)
+	case pruned:
+		c.Skipped.Add(progress.Range{Lo: e.from, Hi: e.at})
 	}
 	if e.anchor != nil && n == e.count {
 		c.Anchor = e.anchor

@@ -134,7 +134,7 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	if valid, err := s.validate(ctx, o, seen, h); !valid {
 		return err
 	}
-	if err := s.advanceHead(ctx, o, seen.Head(&o.read)); err != nil {
+	if err := s.advanceHead(ctx, o, seen); err != nil {
 		return err
 	}
 	s.reportVanished(o, seen.Last, activity)
@@ -169,10 +169,21 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *progress.Observa
 	}
 	o.verified = seen.Now
 	o.ages.sample(max(seen.Highest, o.read.Done), &o.acked, time.Now())
-	if last := seen.Vacant(&o.read); last > o.read.Vacated() {
-		err = s.note(entry{of: o, at: last, kind: vacated}, h)
-	}
+	err = s.notePruned(o, seen, h)
 	return err == nil, err
+}
+
+// notePruned starts to watch the positions whose rows were deleted after their delivery.
+func (s *Source) notePruned(o *outbox, seen *progress.Observation, h replication.Handler) error {
+	for _, r := range seen.Pruned(&o.read) {
+		if err := s.note(entry{of: o, from: r.Lo, at: r.Hi, kind: pruned}, h); err != nil {
+			return err
+		}
+	}
+	if last := seen.Vacant(&o.read); last > o.read.Vacated() {
+		return s.note(entry{of: o, at: last, kind: vacated}, h)
+	}
+	return nil
 }
 
 // changed ends the session: the next one looks at the table anew, and says what to do.

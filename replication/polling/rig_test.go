@@ -199,3 +199,16 @@ func (r *running) end(t *testing.T, order bool) {
 		t.Errorf("close: %v", err)
 	}
 }
+
+// awaitFailure waits until Run returns an error.
+func (r *running) awaitFailure(t *testing.T) {
+	t.Helper()
+	select {
+	case <-r.done:
+	case <-time.After(patience):
+	}
+	r.stop()
+	if <-r.done; r.err == nil {
+		t.Fatal("the relay continues")
+	}
+}

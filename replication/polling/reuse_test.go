@@ -1,0 +1,96 @@
+package polling_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+// reuseSQL inserts rows as if the sequence had been set back, and had caught up before a relay saw it.
+func reuseSQL(prefix string, first, n int) string {
+	return fmt.Sprintf(`INSERT INTO outbox (id, position) OVERRIDING SYSTEM VALUE SELECT '%s' || n, %d + n FROM generate_series(1, %d) n;`, prefix, first-1, n)
+}
+
+// followRepair requires that a relay cannot start, and executes its advice.
+func followRepair(t *testing.T, db *pgtest.DB) {
+	t.Helper()
+	_, err := polling.Check(t.Context(), config(t, db.DSN, "a"))
+	repair, ok := errors.AsType[*replication.Remedy](err)
+	if !ok || replication.ClassOf(err) != replication.Configuration {
+		t.Fatalf("the check returned %v, want a configuration error with a repair", err)
+	}
+	for _, sql := range repair.SQL {
+		db.Exec(t, sql)
+	}
+}
+
+// The pruner has kept the oldest rows, so the table was never empty. The rows that reuse the pruned
+// positions commit after the relay has moved on.
+func TestSlowCommitOfPrunedPositionsIsSent(t *testing.T) {
+	t.Parallel()
+	for name, last := range map[string]int{"newest rows pruned": 20, "anchor kept": 19} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := outboxDB(t)
+			r := relayOldRows(t, db)
+			r.end(t, true)
+			db.Exec(t, fmt.Sprintf(`DELETE FROM outbox WHERE position BETWEEN 6 AND %d`, last))
+			slow := db.Connect(t)
+			execute(t, slow, `BEGIN;`+reuseSQL("slow", 6, last-5))
+			db.Exec(t, insertSQL("later", 20))
+			r = startRelay(t, db)
+			rows(r).want(t, numbered("later", 20)...)
+			execute(t, slow, `COMMIT`)
+			rows(r).want(t, numbered("slow", last-5)...)
+		})
+	}
+}
+
+// The transaction that carried the sequence past the newest rows was rolled back.
+func TestReusedPositionsFarBelowTheAnchorHalt(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	r := relayOldRows(t, db)
+	db.Exec(t, reuseSQL("new", 2, 3)+`SELECT nextval('outbox_position_seq')`)
+	await(t, db, `SELECT lease_until = 'infinity' FROM outbox_relay`)
+	<-r.done
+	wantDistrusted(t, db)
+	followRepair(t, db)
+	await(t, db, `SELECT done < 2 FROM outbox_relay`)
+}
+
+func TestDefaultFromAnotherSequenceIsRejected(t *testing.T) {
+	t.Parallel()
+	for name, owned := range map[string]string{"unowned": "NONE", "second owned sequence": "outbox.position"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := pgtest.NewDB(t)
+			db.Exec(t, `CREATE TABLE outbox (id text PRIMARY KEY, position bigserial)`)
+			setUp(t, db, standard("public.outbox"))
+			r := relayOldRows(t, db)
+			db.Exec(t, `DELETE FROM outbox WHERE position < 5; CREATE SEQUENCE other OWNED BY `+owned+`;
+				ALTER TABLE outbox ALTER position SET DEFAULT nextval('other');`+insertSQL("new", 3))
+			r.awaitFailure(t)
+
+			store := progress.Store{Table: polling.DefaultProgress, Relay: "relay", Position: polling.DefaultPosition}
+			conn := db.Connect(t)
+			stored, err := store.Load(t.Context(), conn)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if reason, err := store.Verify(t.Context(), conn, stored[0].OID); reason == "" && err == nil {
+				t.Error("the pruner trusts the stored progress")
+			}
+			followRepair(t, db) // links the sequence
+			followRepair(t, db) // raises it above the old rows
+			write(t, db.Connect(t), "next")
+			rows(startRelay(t, db)).want(t, numbered("new", 3)...)
+			await(t, db, `SELECT done = 21 FROM outbox_relay`)
+		})
+	}
+}
