@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -24,26 +26,69 @@ const (
 func (r *round) finish(ctx context.Context) {
 	rows := r.committed(ctx)
 	r.note("faults are over, %d rows are committed", len(rows))
+	if r.plan.deployment != nil {
+		if err := r.settle(ctx, rows); err != nil {
+			r.fail("%v", err)
+			r.judge(ctx)
+			r.describeMissing(ctx)
+			return
+		}
+	}
 	r.mustArrive(ctx, rows)
 	r.mustConfirm(ctx)
 	r.mustBeReady(ctx)
 	r.mustStop(ctx)
 	r.mustNotRepeat(ctx)
 	r.judge(ctx)
-	if n := r.report.Repeats(); n > 0 && r.plan.gentle() && !r.unconfirmed.Load() {
+	if n := r.report.Repeats(); n > 0 && r.plan.gentle() && !r.unconfirmed.Load() && r.recoveries == 0 {
 		r.fail("%d records were sent again though nothing broke", n)
 	}
-	if peak := r.relay.peak; peak > memoryLimit && !r.ignoreMemory {
+	if r.report.Repeats() > 0 && r.exactlyOnce() {
+		r.fail("duplicates despite transactions: %v", r.report)
+	}
+	if peak := r.peakMemory(); peak > memoryLimit && !r.ignoreMemory {
 		r.fail("a relay used %.1f MB, want at most %.0f", float64(peak)/(1<<20), float64(memoryLimit)/(1<<20))
 	}
 }
 
-// committed is what the table holds: the rows that must arrive, whatever the writers know.
+// exactlyOnce reports whether duplicates are forbidden. The documented exceptions are snapshots, slot
+// recovery, and repairs that send rows again.
+func (r *round) exactlyOnce() bool {
+	losesSlot := r.plan.has(func(k *kind) bool { return k.losesSlot })
+	return r.plan.transactional && r.plan.before == 0 && !losesSlot && r.recoveries == 0 && r.interventions == 0
+}
+
+func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }
+
+// logged counts the lines of all relays that contain a text.
+func (r *round) logged(text string) (n int) {
+	for _, proc := range slices.Concat(r.relay.all(), r.standby.all()) {
+		n += strings.Count(proc.Stdout()+proc.Stderr(), text)
+	}
+	return n
+}
+
+// describeMissing adds the progress, and the positions of the missing events, to the round's log.
+func (r *round) describeMissing(ctx context.Context) {
+	var ids []string
+	for _, row := range r.report.Missing[:min(len(r.report.Missing), 50)] {
+		ids = append(ids, row.ID)
+	}
+	out, err := r.execute(ctx, `SELECT id, position, xmin FROM outbox WHERE id = ANY ('{`+strings.Join(ids, ",")+`}') ORDER BY 2; `+
+		`SELECT min(position), max(position), count(*) FROM outbox; SELECT * FROM pg_replication_slots; SELECT to_jsonb(p) FROM outbox_relay p`)
+	r.note("missing rows that are still in the table, and the progress (%v):\n%s", err, out)
+}
+
+// committed is what the table or its ledger holds: the rows that must arrive, whatever the writers know.
 func (r *round) committed(ctx context.Context) (rows []judge.Committed) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	err := wait.Poll(ctx, 50*time.Millisecond, func(ctx context.Context) (err error) {
-		rows, err = load.ReadTable(ctx, r.stand.postgres.DSN(r.name))
+		if r.plan.deployment != nil {
+			rows, err = load.ReadCopy(ctx, r.stand.postgres.DSN(r.name), ledger)
+		} else {
+			rows, err = load.ReadTable(ctx, r.stand.postgres.DSN(r.name))
+		}
 		return err
 	})
 	if err != nil {
@@ -64,7 +109,7 @@ func (r *round) mustArrive(ctx context.Context, rows []judge.Committed) {
 func (r *round) mustConfirm(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	if r.plan.polling {
+	if r.polls.Load() {
 		r.mustNote(ctx)
 		return
 	}
@@ -91,7 +136,7 @@ func (r *round) mustConfirm(ctx context.Context) {
 func (r *round) mustNote(ctx context.Context) {
 	err := r.withConn(ctx, func(conn *pgx.Conn) error {
 		var left int
-		err := conn.QueryRow(ctx, `SELECT count(*) FROM outbox o, outbox_relay r WHERE o.position > least(r.done, r.gap_lo[1] - 1)`).Scan(&left)
+		err := conn.QueryRow(ctx, `SELECT count(*) FROM outbox o, outbox_relay r WHERE r.outbox = 'outbox'::regclass AND o.position > least(r.done, r.gap_lo[1] - 1)`).Scan(&left)
 		if err == nil && left > 0 {
 			err = fmt.Errorf("%d events count as not relayed", left)
 		}
@@ -191,6 +236,9 @@ func (r *round) judge(ctx context.Context) {
 	r.report = judge.Judge(rows, r.withoutPast(rows, r.consumer.Records()))
 	if r.plan.before > 0 {
 		r.report.Inversions = nil // a snapshot's rows come as they are stored, and one that broke off is taken again
+	}
+	if r.plan.deployment != nil {
+		r.judgeDeployment(ctx)
 	}
 	if err := r.report.AtLeastOnce(); err != nil {
 		r.fail("%v", err)

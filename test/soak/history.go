@@ -18,8 +18,8 @@ import (
 func historyKinds() []*kind {
 	uses := append(append([]string{}, database...), catalog...) // what the catalog says goes back, too
 	return []*kind{
-		{name: "volume-put-back", uses: uses, weight: 3, late: true, do: putBack},
-		{name: "switchover", uses: uses, weight: 3, late: true, do: switchOver},
+		{name: "volume-put-back", alone: true, uses: uses, weight: 3, late: true, do: putBack},
+		{name: "switchover", alone: true, uses: uses, weight: 3, late: true, do: switchOver},
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 // brokerKinds are faults of one broker, drawn by lot.
 func brokerKinds() []*kind {
 	return []*kind{
-		{name: "broker-kill", uses: brokers, weight: 2, do: awayAndBack(func(c *kafkaserver.Cluster, _ context.Context, i int) error { return c.Kill(i) })},
-		{name: "broker-stop", uses: brokers, weight: 1, do: awayAndBack(func(c *kafkaserver.Cluster, ctx context.Context, i int) error { return c.Stop(ctx, i) })},
+		{name: "broker-kill", alone: true, uses: brokers, weight: 2, do: awayAndBack(func(c *kafkaserver.Cluster, _ context.Context, i int) error { return c.Kill(i) })},
+		{name: "broker-stop", alone: true, uses: brokers, weight: 1, do: awayAndBack(func(c *kafkaserver.Cluster, ctx context.Context, i int) error { return c.Stop(ctx, i) })},
 		{name: "broker-freeze", uses: brokers, weight: 6, do: freezeBrokers(1)},
 		{name: "broker-quota", uses: brokers, weight: 2, gentle: true, do: throttleProducer},
 		{name: "all-brokers-freeze", uses: brokers, weight: 3, stops: true, do: freezeBrokers(replicas)},

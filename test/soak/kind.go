@@ -16,12 +16,34 @@ type kind struct {
 	slot   bool // only where there is a slot
 	polls  bool // only where the table is polled
 	stops  bool // nothing flows meanwhile: a long one must turn the relay red
-	do     func(ctx context.Context, r *round, f fault) error
+	alone  bool // not combined with actions: it is slow, or handles the relays as if there were only one
+
+	action    bool     // done by an administrator or an application; the round has a deployment
+	halts     bool     // the relays may stop and ask for an operator
+	reorders  bool     // positions no longer follow the commit order, so polling does not keep it
+	losesSlot bool     // needs -slot.recover
+	layouts   []layout // the tables that it applies to; nil means all
+
+	do func(ctx context.Context, r *round, f fault) error
 }
 
 func allKinds() []*kind {
-	return slices.Concat(linkKinds(), postgresKinds(), brokerKinds(), relayKinds(), catalogKinds(), historyKinds())
+	actions := slices.Concat(sequenceKinds(), schemaKinds(), settingsKinds(), slotKinds())
+	for _, k := range actions {
+		k.action = true
+		if slices.Equal(k.uses, table) { // its statements cannot be repeated after a crash
+			k.uses = slices.Concat(table, database)
+		}
+	}
+	return slices.Concat(linkKinds(), postgresKinds(), brokerKinds(), relayKinds(), catalogKinds(), historyKinds(), actions)
 }
+
+// where returns the kinds that meet a condition.
+func where(kinds []*kind, condition func(*kind) bool) []*kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k *kind) bool { return !condition(k) })
+}
+
+func (k *kind) fitsLayout(l layout) bool { return k.layouts == nil || slices.Contains(k.layouts, l) }
 
 // What faults have for themselves.
 var (
@@ -31,6 +53,8 @@ var (
 	brokers      = []string{"brokers"}
 	relays       = []string{"relay"}
 	catalog      = []string{"catalog"}
+	table        = []string{"outbox table"}
+	slot         = []string{"replication slot"}
 )
 
 // fits answers whether there is such a fault where the table is polled, or where it is not.

@@ -27,10 +27,20 @@ func (r *round) keep() error {
 	for i, proc := range r.relay.all() {
 		files[fmt.Sprintf("relay-%d.log", i)] = proc.Tail(10_000)
 	}
+	for i, proc := range r.standby.all() {
+		files[fmt.Sprintf("standby-%d.log", i)] = proc.Tail(10_000)
+	}
+	if r.pruner != nil {
+		files["pruner.log"] = r.pruner.Tail(10_000)
+	}
 	var errs []error
 	for name, text := range files {
 		errs = append(errs, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	fmt.Printf("     logs in %s; again: make soak ROUNDS=1 SEED=%d\n", dir, r.plan.seed)
+	again := fmt.Sprintf("make soak ROUNDS=1 SEED=%d", r.plan.seed)
+	if r.plan.transactional {
+		again += " ARGS=-transactions=always"
+	}
+	fmt.Printf("     logs in %s; again: %s\n", dir, again)
 	return errors.Join(errs...)
 }

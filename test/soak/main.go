@@ -3,30 +3,60 @@
 //
 //	go run ./test/soak -rounds 300 -seed 1
 //
+// Half of the rounds crash processes and networks. The others run two relays and the pruner, and draw what administrators
+// and applications do to a database, including the loss of the slot. There, every committed event must reach Kafka, or no relay
+// is ready and the row is still in the table; the test then follows the printed advice, after which the event must arrive.
+// With -transactions, a read_committed consumer must also see no duplicate.
+//
 // A round that fails is repeated by -rounds 1 -seed with the seed that was printed for it: the load's shape, the faults
 // and their times are the same then. It exits with 1 if anything was not as it must be.
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
 
 func main() {
 	c := config{}
-	flag.IntVar(&c.rounds, "rounds", 15, "how many rounds")
-	flag.Uint64Var(&c.seed, "seed", 0, "`seed` of the first round, the others count up; 0 takes the time")
+	rounds := flag.Uint64("rounds", 15, "how many rounds")
+	first := flag.Uint64("seed", 0, "`seed` of the first round, the others count up; 0 takes the time")
+	flag.Func("seeds", "comma-separated `seeds`, one for each round; replaces -rounds and -seed", func(list string) error {
+		for text := range strings.SplitSeq(list, ",") {
+			seed, err := strconv.ParseUint(text, 10, 64)
+			if err != nil {
+				return err
+			}
+			c.seeds = append(c.seeds, seed)
+		}
+		return nil
+	})
+	flag.Func("transactions", "which rounds use -transactional.id: never (default), always, or odd for those with an odd seed", func(value string) error {
+		if c.transactions = transactions(value); !slices.Contains([]transactions{never, always, oddSeeds}, c.transactions) {
+			return errors.New("want never, always or odd")
+		}
+		return nil
+	})
+	flag.BoolVar(&c.logs, "logs", false, "also keep the logs of rounds that pass")
 	flag.BoolVar(&c.race, "race", false, "build the relay with the race detector; its memory is not judged then")
 	flag.StringVar(&c.only, "only", "", "regular expression for the `kinds` of faults; changes what a seed means")
 	flag.StringVar(&c.mode, "mode", "", "polling or replication: only relays of this `mode`; changes what a seed means")
 	flag.Parse()
-	if c.seed == 0 {
-		c.seed = uint64(time.Now().UnixMilli())
+	if c.seeds == nil {
+		seed := cmp.Or(*first, uint64(time.Now().UnixMilli()))
+		for i := range max(*rounds, 1) {
+			c.seeds = append(c.seeds, seed+i)
+		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	ok, err := c.run(ctx)

@@ -26,6 +26,9 @@ type plan struct {
 	length  time.Duration
 	faults  []fault
 	patient bool // one fault lasts so long that readiness must follow
+
+	deployment    *deployment // nil in a round without actions
+	transactional bool        // the relays run with -transactional.id
 }
 
 // fault is one event of a round.
@@ -53,6 +56,11 @@ func draw(seed uint64, kinds []*kind, mode string) plan {
 	p.drawOptions(r)
 	kinds = p.drawSource(r, kinds, mode)
 	p.length = time.Duration(1200+r.IntN(1200)) * time.Millisecond
+	if others := where(kinds, func(k *kind) bool { return !k.action }); len(others) == 0 || len(others) < len(kinds) && r.IntN(2) == 0 {
+		p.drawActions(r, kinds)
+		return p
+	}
+	kinds = where(kinds, func(k *kind) bool { return !k.action })
 	if r.Float64() < longShare {
 		p.drawLong(r, kinds)
 		return p
@@ -79,16 +87,13 @@ func (p *plan) drawSource(r *rand.Rand, kinds []*kind, mode string) []*kind {
 	fit := func(polling bool) []*kind {
 		return slices.DeleteFunc(slices.Clone(kinds), func(k *kind) bool { return !k.fits(polling) })
 	}
-	p.polling, p.async = r.IntN(4) == 0, r.IntN(2) == 0
+	p.polling, p.async = r.IntN(5) < 2, r.IntN(2) == 0
 	if mode != "" {
 		p.polling = mode == polling
 	} else if len(fit(p.polling)) == 0 { // of those that were asked for
 		p.polling = !p.polling
 	}
 	p.async = p.async && p.polling
-	if p.polling {
-		p.options = append(p.options, "-mode", polling, "-lease.duration", lease.String())
-	}
 	return fit(p.polling)
 }
 
@@ -196,8 +201,16 @@ func (p *plan) drawOptions(r *rand.Rand) {
 
 // gentle answers whether nothing breaks in the round. What lasts long runs into the timeouts of all sides.
 func (p *plan) gentle() bool {
-	return !p.patient && !p.polling && p.before == 0 && !slices.ContainsFunc(p.faults, func(f fault) bool { return !f.kind.gentle })
+	return !p.patient && !p.polling && p.before == 0 && !p.has(func(k *kind) bool { return !k.gentle })
 }
+
+// has reports whether one of the round's faults meets a condition.
+func (p *plan) has(condition func(*kind) bool) bool {
+	return slices.ContainsFunc(p.faults, func(f fault) bool { return condition(f.kind) })
+}
+
+// mayHalt reports whether the relays may need an operator in this round.
+func (p *plan) mayHalt() bool { return p.has(func(k *kind) bool { return k.halts }) }
 
 // String is one line for people.
 func (p *plan) String() string {
@@ -208,6 +221,12 @@ func (p *plan) String() string {
 	extra := ""
 	if p.polling {
 		extra += ", polled"
+	}
+	if p.transactional {
+		extra += ", transactional"
+	}
+	if p.deployment != nil {
+		extra += ", " + p.deployment.String()
 	}
 	if p.async {
 		extra += ", asynchronous commits"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -20,7 +21,8 @@ const (
 
 // relay is the relay of a round: one process after another. Faults and the round itself share it.
 type relay struct {
-	launch func() (*procs.Proc, error)
+	launch  func(options ...string) (*procs.Proc, error)
+	mayExit bool // the round's actions may make it exit
 
 	mu    sync.Mutex
 	procs []*procs.Proc // the last one is the relay now
@@ -64,7 +66,7 @@ func (r *relay) signal(sig syscall.Signal) error {
 		r.peak = max(r.peak, peak)
 		r.mu.Unlock()
 	}
-	if err := proc.Signal(sig); err != nil {
+	if err := proc.Signal(sig); err != nil && (!r.mayExit || !errors.Is(err, os.ErrProcessDone)) {
 		return fmt.Errorf("%w; its last lines:\n%s", err, proc.Tail(10))
 	}
 	return nil

@@ -16,9 +16,9 @@ func relayKinds() []*kind {
 		{name: "relay-kill", uses: relays, weight: 10, do: killRelay},
 		{name: "relay-freeze", uses: relays, weight: 4, gentle: true, do: freezeRelay},
 		{name: "relay-restart", uses: relays, weight: 5, gentle: true, do: restartRelay},
-		{name: "relay-overtaken", uses: relays, polls: true, weight: 8, do: overtake},
-		{name: "relay-takeover", uses: relays, weight: 4, do: takeOver},
-		{name: "password-rotated", uses: append(append([]string{}, relays...), database...), weight: 4, late: true, do: rotatePassword},
+		{name: "relay-overtaken", alone: true, uses: relays, polls: true, weight: 8, do: overtake},
+		{name: "relay-takeover", alone: true, uses: relays, weight: 4, do: takeOver},
+		{name: "password-rotated", alone: true, uses: append(append([]string{}, relays...), database...), weight: 4, late: true, do: rotatePassword},
 	}
 }
 
@@ -70,9 +70,8 @@ func restartRelay(ctx context.Context, r *round, f fault) error {
 	if err != nil {
 		return err
 	}
-	const unconfirmed = 4
-	r.unconfirmed.CompareAndSwap(false, code == unconfirmed)
-	if code != 0 && code != unconfirmed || code == unconfirmed && len(r.plan.faults) == 1 {
+	r.unconfirmed.CompareAndSwap(false, code == exitUnconfirmed)
+	if code != 0 && code != exitUnconfirmed && !r.awaitsOperator(code) || code == exitUnconfirmed && len(r.plan.faults) == 1 {
 		r.fail("exit code %d after SIGTERM in the middle of the load", code)
 	}
 	pause(ctx, f.lasts/4)

@@ -25,9 +25,17 @@ type round struct {
 	types []string
 
 	relay    *relay
+	standby  *relay // the second relay of a deployment; either may be the leader
+	pruner   *procs.Proc
 	consumer *judge.Consumer
 	past     []judge.Committed // the table before the volume was put back; nil if it never was
 	report   judge.Report
+
+	polls         atomic.Bool // the mode in which relays are started
+	listsRetired  atomic.Bool // they are also given the old table of a swap
+	interventions int         // of the operator
+	recoveries    int         // of the slot, as logged
+	pruned        int         // rows that are no longer in the table at the end
 
 	ignoreMemory bool
 	unconfirmed  atomic.Bool // a relay has ended with the code that announces repeats
@@ -78,7 +86,10 @@ func (r *round) prepare(ctx context.Context) error {
 		return err
 	}
 	_, err := r.relay.current().WaitLog(ctx, 0, procs.Field("message", "streaming"))
-	return err
+	if err != nil || r.plan.deployment == nil {
+		return err
+	}
+	return r.startDeployment(ctx)
 }
 
 // prepareReader reads what the topics get from now on. Late ones are made by the relay.
@@ -103,13 +114,8 @@ func (r *round) prepareDatabase(ctx context.Context) error {
 	if err := r.stand.postgres.CreateDatabase(ctx, r.name); err != nil {
 		return err
 	}
-	if err := load.CreateTable(ctx, r.stand.postgres.DSN(r.name)); err != nil {
+	if err := r.prepareOutbox(ctx); err != nil {
 		return err
-	}
-	if r.plan.polling {
-		if err := procs.SetUpPolling(ctx, r.stand.relay, r.stand.postgres.DSN(r.name), r.name); err != nil {
-			return err
-		}
 	}
 	return r.withConn(ctx, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, `CREATE TABLE other (n int, text text)`)
@@ -120,17 +126,45 @@ func (r *round) prepareDatabase(ctx context.Context) error {
 	})
 }
 
+// prepareOutbox creates the table. Without a deployment, the relay is a superuser and creates its own slot.
+func (r *round) prepareOutbox(ctx context.Context) error {
+	if r.plan.deployment != nil {
+		return errors.Join(r.exec(ctx, `ALTER ROLE `+relayRole+` NOSUPERUSER`), r.prepareDeployment(ctx))
+	}
+	err := errors.Join(r.exec(ctx, `ALTER ROLE `+relayRole+` SUPERUSER`), load.CreateTable(ctx, r.stand.postgres.DSN(r.name)))
+	if err != nil || !r.plan.polling {
+		return err
+	}
+	return procs.SetUpPolling(ctx, r.stand.relay, r.stand.postgres.DSN(r.name), r.name)
+}
+
+// mode is the -mode that relays are started with now.
+func (r *round) mode() string {
+	if r.polls.Load() {
+		return polling
+	}
+	return "replication"
+}
+
+func (r *round) relays() []*relay { return []*relay{r.relay, r.standby} }
+
 // launch starts a relay process over the links.
-func (r *round) launch() (*procs.Proc, error) {
+func (r *round) launch(more ...string) (*procs.Proc, error) {
 	dsn, err := r.stand.dsn(r.name)
 	if err != nil {
 		return nil, err
 	}
 	args := append([]string{
 		"-database.url", dsn, "-database.password.file", r.stand.passwordFile(), "-slot.name", r.name, "-bootstrap.servers", r.stand.bootstrap(),
-		"-web.listen-address", "127.0.0.1:0",
+		"-web.listen-address", "127.0.0.1:0", "-mode", r.mode(), "-lease.duration", lease.String(),
 	}, r.plan.options...)
-	return procs.Start(procs.Config{Path: r.stand.relay, Args: args})
+	if r.plan.transactional {
+		args = append(args, "-transactional.id", r.name)
+	}
+	if r.listsRetired.Load() {
+		args = append(args, "-table.include.list", "public.outbox,public."+retired)
+	}
+	return procs.Start(procs.Config{Path: r.stand.relay, Args: append(args, more...)})
 }
 
 // load is what the writers do.
@@ -245,7 +279,10 @@ func (r *round) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setupTimeout)
 	defer cancel()
 	var errs []error
-	errs = append(errs, r.relay.close())
+	errs = append(errs, r.relay.close(), r.standby.close())
+	if r.pruner != nil {
+		errs = append(errs, r.pruner.Close())
+	}
 	if r.consumer != nil {
 		r.consumer.Close()
 	}

@@ -11,12 +11,22 @@ import (
 
 // config is the command line.
 type config struct {
-	rounds int
-	seed   uint64
-	race   bool
-	only   string
-	mode   string
+	seeds        []uint64 // one for each round
+	transactions transactions
+	logs         bool
+	race         bool
+	only         string
+	mode         string
 }
+
+// transactions says which rounds use -transactional.id.
+type transactions string
+
+const (
+	never    transactions = "never"
+	always   transactions = "always"
+	oddSeeds transactions = "odd"
+)
 
 // run does all rounds and prints the sum. It answers whether all went well; an error is one of the harness.
 func (c config) run(ctx context.Context) (ok bool, err error) {
@@ -30,10 +40,10 @@ func (c config) run(ctx context.Context) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	fmt.Printf("PostgreSQL %d and %d Kafka brokers are up after %v; first seed %d\n", s.postgres.Major(), replicas, since(began), c.seed)
+	fmt.Printf("PostgreSQL %d and %d Kafka brokers are up after %v; first seed %d\n", s.postgres.Major(), replicas, since(began), c.seeds[0])
 	var sum tally
 	began = time.Now()
-	for i := range c.rounds {
+	for i := range c.seeds {
 		if err = c.round(ctx, s, i, kinds, &sum); err != nil {
 			break
 		}
@@ -41,6 +51,7 @@ func (c config) run(ctx context.Context) (ok bool, err error) {
 	if sum.rounds > 0 {
 		fmt.Printf("%.1f s a round; failed seeds: %v\n", time.Since(began).Seconds()/float64(sum.rounds), sum.failed)
 	}
+	fmt.Println(sum.coverage())
 	fmt.Println(&sum)
 	return err == nil && len(sum.failed) == 0, err
 }
@@ -65,7 +76,8 @@ func (c config) kinds() ([]*kind, error) {
 
 // round does round i and prints a line about it.
 func (c config) round(ctx context.Context, s *stand, i int, kinds []*kind, sum *tally) error {
-	p := draw(c.seed+uint64(i), kinds, c.mode)
+	p := draw(c.seeds[i], kinds, c.mode)
+	p.transactional = c.transactions == always || c.transactions == oddSeeds && p.seed%2 == 1
 	r := newRound(s, p, i)
 	r.ignoreMemory = c.race
 	r.run(ctx)
@@ -78,9 +90,9 @@ func (c config) round(ctx context.Context, s *stand, i int, kinds []*kind, sum *
 		verdict = "FAIL"
 	}
 	fmt.Printf("%s round %d seed=%d %v rows=%d repeats=%d %.0fMB: %s\n",
-		verdict, i+1, p.seed, since(r.began), r.report.Committed, r.report.Repeats(), float64(r.relay.peak)/(1<<20), &p)
+		verdict, i+1, p.seed, since(r.began), r.report.Committed, r.report.Repeats(), float64(r.peakMemory())/(1<<20), &p)
 	var err error
-	if len(r.problems) > 0 {
+	if len(r.problems) > 0 || c.logs {
 		err = r.keep()
 	}
 	return errors.Join(err, r.close(ctx))
@@ -91,8 +103,9 @@ func since(t time.Time) time.Duration { return time.Since(t).Round(100 * time.Mi
 // newRound names what the round has for itself: all but those topics that are there before it.
 func newRound(s *stand, p plan, i int) *round {
 	name := fmt.Sprintf("soak_%d_%d", i, p.seed)
-	r := &round{stand: s, plan: p, name: name, relay: &relay{}}
-	r.relay.launch = r.launch
+	r := &round{stand: s, plan: p, name: name}
+	r.relay, r.standby = &relay{launch: r.launch, mayExit: p.mayHalt()}, &relay{launch: r.launch, mayExit: p.mayHalt()}
+	r.polls.Store(p.polling)
 	for n := range p.types {
 		if p.late {
 			r.types = append(r.types, fmt.Sprintf("%s.%d", name, n))

@@ -33,6 +33,7 @@ const (
 type stand struct {
 	dir        string // for the program
 	relay      string // path of the program
+	pruner     string // path of outbox-pruner
 	postgres   *pgserver.Server
 	kafka      *kafkaserver.Cluster
 	toPostgres *faultproxy.Proxy
@@ -90,6 +91,9 @@ func (s *stand) build(ctx context.Context, race bool) (err error) {
 		return fmt.Errorf("make a folder for the relay: %w", err)
 	}
 	s.relay, err = procs.Build(ctx, procs.RelayPackage, s.dir, "-race="+strconv.FormatBool(race))
+	if err == nil {
+		s.pruner, err = procs.Build(ctx, "github.com/outbox-relay/outbox-relay/cmd/outbox-pruner", s.dir)
+	}
 	return err
 }
 

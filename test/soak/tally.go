@@ -6,6 +6,8 @@ import "fmt"
 type tally struct {
 	rounds, lost, inversions, foreign, changed, repeats int
 	failed                                              []uint64 // seeds
+
+	deployments, pruned, recoveries, interventions, exactlyOnce int
 }
 
 func (t *tally) add(r *round) {
@@ -15,9 +17,24 @@ func (t *tally) add(r *round) {
 	t.foreign += len(r.report.Foreign)
 	t.changed += len(r.report.Changed)
 	t.repeats += r.report.Repeats()
+	t.pruned += r.pruned
+	t.recoveries += r.recoveries
+	t.interventions += r.interventions
+	if r.plan.deployment != nil {
+		t.deployments++
+	}
+	if r.exactlyOnce() {
+		t.exactlyOnce++
+	}
 	if len(r.problems) > 0 {
 		t.failed = append(t.failed, r.plan.seed)
 	}
+}
+
+// coverage shows how much the rounds have exercised.
+func (t *tally) coverage() string {
+	return fmt.Sprintf("%d rounds with actions: %d rows removed from the table, %d slot recoveries, %d operator interventions; %d rounds judged exactly-once",
+		t.deployments, t.pruned, t.recoveries, t.interventions, t.exactlyOnce)
 }
 
 // String is the last line of a run.

@@ -180,6 +180,13 @@ func (c *Consumer) WaitFor(ctx context.Context, rows []Committed) error {
 	})
 }
 
+// Missing returns the rows that have not arrived yet.
+func (c *Consumer) Missing(rows []Committed) []Committed {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(rows), func(row Committed) bool { return c.ids[row.ID] > 0 })
+}
+
 // Written counts the committed records that the topics hold now, from where the reading began.
 func (c *Consumer) Written(ctx context.Context) (n int, err error) {
 	err = c.ReadAll(ctx)

@@ -55,9 +55,14 @@ func prepare(ctx context.Context, config Config) error {
 // ReadTable returns what the outbox table holds now as the rows that must arrive, with the hash of the payload's text
 // and the topic by Debezium's default rule. The payload must have a member "version", as Load and Backlog write it.
 func ReadTable(ctx context.Context, dsn string) ([]judge.Committed, error) {
+	return ReadCopy(ctx, dsn, "outbox")
+}
+
+// ReadCopy is ReadTable for another table with the same columns.
+func ReadCopy(ctx context.Context, dsn, table string) ([]judge.Committed, error) {
 	var rows []judge.Committed
 	err := withConn(ctx, dsn, func(conn *pgx.Conn) error {
-		found, err := conn.Query(ctx, `SELECT id::text, aggregateid, (payload->>'version')::bigint, aggregatetype, payload::text FROM outbox`)
+		found, err := conn.Query(ctx, `SELECT id::text, aggregateid, (payload->>'version')::bigint, aggregatetype, payload::text FROM `+pgx.Identifier{table}.Sanitize())
 		if err != nil {
 			return err
 		}
@@ -72,7 +77,7 @@ func ReadTable(ctx context.Context, dsn string) ([]judge.Committed, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the outbox table: %w", err)
+		return nil, fmt.Errorf("read table %s: %w", table, err)
 	}
 	return rows, nil
 }

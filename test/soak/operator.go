@@ -1,0 +1,238 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// The relay's exit codes.
+const (
+	exitConfig      = 2
+	exitOperator    = 3
+	exitUnconfirmed = 4
+)
+
+// maxInterventions is how often the operator follows the relay's advice before the round fails.
+const maxInterventions = 4
+
+// awaitsOperator reports whether an exit code is a permitted response to the round's actions.
+func (r *round) awaitsOperator(code int) bool {
+	return r.plan.mayHalt() && (code == exitConfig || code == exitOperator)
+}
+
+// settle is the oracle for actions: every committed event reaches Kafka, or no relay is ready and the
+// row is still in the table. In that case it does what the relay advises, which must deliver the rest.
+// It leaves one relay running.
+func (r *round) settle(ctx context.Context, rows []judge.Committed) error {
+	for {
+		advice, halted, err := r.awaitOutcome(ctx, rows)
+		if err != nil {
+			return err
+		}
+		if !halted {
+			break
+		}
+		if r.interventions++; r.interventions > maxInterventions {
+			return fmt.Errorf("the advice does not help: %q", advice)
+		}
+		if err := r.mustKeepUndelivered(ctx, rows); err != nil {
+			return err
+		}
+		if err := r.intervene(ctx, advice); err != nil {
+			return err
+		}
+	}
+	if code, err := r.standby.stop(ctx); err != nil || code != 0 {
+		return fmt.Errorf("SIGTERM to the second relay: exit code %d, %v; last lines:\n%s", code, err, r.standby.current().Tail(10))
+	}
+	return nil
+}
+
+// awaitOutcome waits until the relays have delivered the rows and run normally, or need an operator.
+func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advice []string, halted bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
+	defer cancel()
+	err = wait.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (err error) {
+		ready := slices.ContainsFunc(r.relays(), func(one *relay) bool { return isReady(ctx, one.current()) })
+		exited := slices.ContainsFunc(r.relays(), func(one *relay) bool { return !one.current().Running() })
+		missing := len(r.consumer.Missing(rows))
+		state := fmt.Errorf("%d events have not arrived; a relay is ready: %t; a relay has exited: %t", missing, ready, exited)
+		if ready && missing > 0 {
+			return state
+		}
+		if ready {
+			if err := r.checkMode(ctx); err != nil {
+				return err
+			}
+		}
+		if r.plan.mayHalt() {
+			if advice, err = r.advice(ctx); err != nil {
+				return err
+			}
+		}
+		if halted = exited || !ready && len(advice) > 0; halted || ready && len(advice) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%w; advice: %q", state, advice)
+	})
+	return advice, halted, err
+}
+
+func isReady(ctx context.Context, proc *procs.Proc) bool {
+	addr, err := proc.WaitAddr(ctx)
+	if err != nil {
+		return false
+	}
+	code, _, err := procs.Get(ctx, addr, "/readyz")
+	return err == nil && code == http.StatusOK
+}
+
+// checkMode returns an error until a mode switch or a recovery is complete.
+func (r *round) checkMode(ctx context.Context) error {
+	mode := r.mode()
+	err := r.withConn(ctx, func(conn *pgx.Conn) error {
+		var exists bool
+		if err := conn.QueryRow(ctx, `SELECT to_regclass('outbox_relay') IS NOT NULL`).Scan(&exists); err != nil || !exists {
+			return err
+		}
+		return conn.QueryRow(ctx, `SELECT max(mode) FROM outbox_relay`).Scan(&mode)
+	})
+	if err == nil && mode != r.mode() {
+		err = fmt.Errorf("the recorded mode is still %s", mode)
+	}
+	return err
+}
+
+// advice returns the repairs of the errors that -check finds in the database.
+func (r *round) advice(ctx context.Context) (repairs []string, err error) {
+	check, err := r.launch("-check", "-check.format", "json")
+	if err != nil {
+		return nil, err
+	}
+	_, err = check.Wait(ctx)
+	if err := errors.Join(err, check.Close()); err != nil {
+		return nil, err
+	}
+	var report struct {
+		Checks []struct{ Check, Level, Message, Repair string }
+	}
+	if err := json.Unmarshal([]byte(check.Stdout()), &report); err != nil {
+		return nil, fmt.Errorf("parse the output of -check: %w\n%s", err, check.Tail(10))
+	}
+	for _, finding := range report.Checks {
+		if finding.Level == "error" && finding.Repair != "" && strings.HasPrefix(finding.Check, "postgresql.") {
+			r.note("-check: %s", finding.Message)
+			repairs = append(repairs, finding.Repair)
+		}
+	}
+	return repairs, nil
+}
+
+// mustKeepUndelivered gives the pruner another pass, and then looks for the rows that Kafka lacks.
+func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed) error {
+	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
+	defer cancel()
+	once, err := r.launchPruner("-once", "-confirm.timeout", "0s", "-retention", "0s")
+	if err != nil {
+		return err
+	}
+	_, err = once.Wait(ctx)
+	if err := errors.Join(err, once.Close()); err != nil {
+		return err
+	}
+	kept, err := r.remainingIDs(ctx)
+	if err != nil {
+		return err
+	}
+	deleted := slices.DeleteFunc(slices.Clone(rows), func(row judge.Committed) bool { return kept[row.ID] })
+	ctx, cancel = context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	if err := r.consumer.WaitFor(ctx, deleted); err != nil {
+		return fmt.Errorf("%d undelivered rows are no longer in the table: %w", len(r.consumer.Missing(deleted)), err)
+	}
+	return nil
+}
+
+// remainingIDs returns the ids in the outbox, and in its predecessor after a swap.
+func (r *round) remainingIDs(ctx context.Context) (map[string]bool, error) {
+	ids := map[string]bool{}
+	err := r.withConn(ctx, func(conn *pgx.Conn) error {
+		var swapped bool
+		if err := conn.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, retired).Scan(&swapped); err != nil {
+			return err
+		}
+		sql := `SELECT id::text FROM outbox`
+		if swapped {
+			sql += ` UNION ALL SELECT id::text FROM ` + retired
+		}
+		found, err := conn.Query(ctx, sql)
+		if err != nil {
+			return err
+		}
+		var id string
+		_, err = pgx.ForEachRow(found, []any{&id}, func() error {
+			ids[id] = true
+			return nil
+		})
+		return err
+	})
+	return ids, err
+}
+
+// intervene executes the advice and restarts the relays that have exited.
+func (r *round) intervene(ctx context.Context, advice []string) error {
+	listRetired := false
+	for _, repair := range advice {
+		r.note("operator: %s", repair)
+		out, err := r.execute(ctx, repair)
+		if err != nil {
+			return fmt.Errorf("execute the advice %s: %w\n%s", repair, err, out)
+		}
+		listRetired = listRetired || strings.TrimSpace(out) == "DELETE 0" // the old table has undelivered rows
+	}
+	if listRetired {
+		r.listsRetired.Store(true)
+	}
+	for _, one := range r.relays() {
+		if one.current().Running() && !listRetired {
+			continue
+		}
+		code, err := one.stop(ctx)
+		if err != nil {
+			return err
+		}
+		if !r.awaitsOperator(code) && !listRetired {
+			return fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
+		}
+		if err := one.start(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// execute runs a repair, which is SQL or a shell command, and returns its output.
+func (r *round) execute(ctx context.Context, repair string) (string, error) {
+	dsn := r.stand.postgres.DSN(r.name)
+	cmd := exec.CommandContext(ctx, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn, "-c", repair)
+	if strings.HasPrefix(repair, "outbox-relay ") {
+		cmd = exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", repair)
+		cmd.Env = append(os.Environ(), "PATH="+r.stand.dir+":"+os.Getenv("PATH"), "ADMIN_URL="+dsn)
+	}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}

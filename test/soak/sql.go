@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+)
+
+// transaction runs statements in one transaction. It is retried after a deadlock or a lost connection.
+func (r *round) transaction(ctx context.Context, statements ...string) error {
+	sql := strings.Join(statements, "; ")
+	if err := r.exec(ctx, sql); err != nil {
+		return fmt.Errorf("%s: %w", sql, err)
+	}
+	return nil
+}
+
+// steps runs each statement in its own transaction, spread over the fault's duration.
+func (r *round) steps(ctx context.Context, f fault, statements ...string) error {
+	for _, sql := range statements {
+		if err := r.transaction(ctx, sql); err != nil {
+			return err
+		}
+		r.note("%s", sql)
+		pause(ctx, f.lasts/time.Duration(len(statements)))
+	}
+	return nil
+}
+
+// await waits until a query returns true.
+func (r *round) await(ctx context.Context, sql string, args ...any) error {
+	return r.withConn(ctx, func(conn *pgx.Conn) error {
+		var holds bool
+		if err := conn.QueryRow(ctx, sql, args...).Scan(&holds); err != nil || holds {
+			return err
+		}
+		return fmt.Errorf("still false: %s", sql)
+	})
+}
+
+// whenDrained blocks the writers until Kafka has every committed event, and then runs statements
+// before they continue. Polling cannot send a row that is removed before it is read.
+func (r *round) whenDrained(ctx context.Context, statements ...string) error {
+	return r.withConn(ctx, func(conn *pgx.Conn) error {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			if _, err := tx.Exec(ctx, `LOCK outbox IN EXCLUSIVE MODE`); err != nil {
+				return err
+			}
+			rows, err := load.ReadCopy(ctx, r.stand.postgres.DSN(r.name), ledger)
+			if err != nil {
+				return err
+			}
+			if err := r.consumer.WaitFor(ctx, rows); err != nil {
+				return err
+			}
+			r.note("drained at %d rows: %s", len(rows), statements)
+			_, err = tx.Exec(ctx, strings.Join(statements, "; "))
+			return err
+		})
+	})
+}
