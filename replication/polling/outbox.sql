@@ -57,6 +57,10 @@ $adopt    -- All tables of a relay share one mode. A relay with a slot drains it
         (SELECT max(mode) FROM $progress WHERE name = $name),
         (SELECT 'replication' FROM pg_replication_slots WHERE slot_name = $name AND database = current_database()),
         $mode);
+    -- The rows of a table that joins a streaming relay may still wait in the slot. A recovery must not skip them.
+    IF start_mode = 'replication' AND EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh) THEN
+        start_after := 0;
+    END IF;
     DELETE FROM $progress WHERE name = $name AND outbox = target;
     INSERT INTO $progress (name, outbox, done, mode) VALUES ($name, target, start_after, start_mode);
 END

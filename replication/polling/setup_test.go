@@ -1,8 +1,10 @@
 package polling_test
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -86,4 +88,24 @@ func TestSetupWantsPlainNames(t *testing.T) {
 			t.Errorf("%q was taken for a table", name)
 		}
 	}
+}
+
+// The table replaces another while the relay streams, and the slot is lost before its first checkpoint.
+func TestRecoveryAdviceSendsTheRowsOfAnAddedTable(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	db.Exec(t, `UPDATE outbox_relay SET mode = 'replication', fresh = false, start_position = 0, checkpoint_at = now();
+		ALTER TABLE outbox RENAME TO outbox_old; CREATE TABLE outbox (LIKE outbox_old INCLUDING ALL);`+insertSQL("new", 3))
+	setUp(t, db, standard("public.outbox"))
+
+	cfg := config(t, db.DSN, "a")
+	cfg.Recover = true
+	_, err := polling.Recover(t.Context(), cfg)
+	advice, ok := errors.AsType[*replication.Remedy](err)
+	if !ok {
+		t.Fatalf("got %v, want an error with a statement", err)
+	}
+	db.Exec(t, advice.SQL[0])
+	write(t, db.Connect(t), "next")
+	rows(startRelay(t, db)).want(t, "new1", "new2", "new3", "next")
 }
