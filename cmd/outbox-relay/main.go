@@ -113,6 +113,7 @@ func (s *settings) build(reg *prometheus.Registry, log zerolog.Logger, tracer *o
 	limitMemory(s.relay.Limits.MaxMemory())
 	built := relay.New(config)
 	health.RegisterGauges(reg, config.Replication.Slot, built.Status)
+	health.RegisterProducerStats(reg, config.Replication.Slot, config.Producer.Stats)
 	return config.Producer, built, nil
 }
 

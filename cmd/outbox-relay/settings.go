@@ -47,7 +47,7 @@ var common = []string{
 	"mode", "slot.name", "slot.create", "slot.recover", "publication.name", "snapshot.mode", "table.include.list",
 	"table.fields.additional.placement", "route.by.field", "route.topic.regex", "route.topic.replacement", "table.expand.json.payload",
 	"key.converter", "value.converter",
-	"bootstrap.servers", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
+	"bootstrap.servers", "transactional.id", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
 	"topic.creation.enable", "topic.creation.default.partitions", "errors.tolerance", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend", "verify",
 	"web.listen-address", "log.level", "check", "print-ddl", "config.print", "config", "help", "version",
 }
@@ -87,6 +87,7 @@ func declare() (*options.Set, *settings) {
 	s.declareConverters(set.Group("Converters"))
 	s.declareTypes(set.Group("Column types"))
 	s.declareKafka(set.Group("Kafka"))
+	s.declareTransactions(set.Group("Kafka"))
 	s.declareSecurity(set.Group("Kafka"))
 	s.declareTopics(set.Group("Topics"))
 	s.declareErrors(set.Group("Error handling"))
@@ -111,6 +112,7 @@ func declare() (*options.Set, *settings) {
 	set.Rule(s.imported.checkStrict)
 	set.Rule(s.checkDropSlot)
 	set.Rule(s.checkErrors, "errors.deadletterqueue.topic.name")
+	set.Rule(s.checkTransactions, "transactional.id")
 	set.Rule(s.checkVerify, "table.include.list")
 	set.Rule(s.checkResend, "table.include.list")
 	set.Rule(s.unlessPrinting(func() error { return s.kafka.Validate() }), "bootstrap.servers")

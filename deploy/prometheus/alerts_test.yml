@@ -57,6 +57,22 @@ tests:
       - { eval_time: 30m, alertname: OutboxRelayLeaseTakeovers }
       - { eval_time: 30m, alertname: OutboxRelayEventsVanish }
 
+  - name: one fencing after a takeover, and two deployments with one transactional id
+    interval: 1m
+    input_series:
+      - { series: 'outbox_relay_kafka_fenced_total{instance="a", slot="takeover"}', values: "0x20 1x40" }
+      - { series: 'outbox_relay_kafka_fenced_total{instance="b", slot="s"}', values: "0x20 0+2x40" }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: OutboxRelayFenced }
+      - eval_time: 30m
+        alertname: OutboxRelayFenced
+        exp_alerts:
+          - exp_labels: { severity: warning, slot: s }
+            exp_annotations:
+              summary: The relay of s is fenced repeatedly
+              description: Another deployment probably uses the same transactional.id. No event is lost, but duplicates are possible.
+              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayfenced
+
   - name: the only relay is dead
     interval: 1m
     input_series:

@@ -102,7 +102,13 @@ func (s *session) settle(p *partition, failure *outcome, now time.Time) {
 		return
 	}
 	block := failure.block
-	switch code := block.Err; classifyBatch(p, failure) {
+	code, meaning := block.Err, classifyBatch(p, failure)
+	if s.txn != nil && (meaning == lostProducer || code == sarama.ErrInvalidTxnState) {
+		s.countFailure(p, codeName(code))
+		s.txn.rejected("Produce", code)
+		return
+	}
+	switch meaning {
 	case lostProducer:
 		s.failed(p, code, now)
 		s.renew(p, codeName(code))

@@ -225,15 +225,19 @@ func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
 	return t
 }
 
-// mayWrite reads the bits of the operations that this user may do: KIP-430, with
-// the numbers of AclOperation. A broker that does not report them sends the lowest number or,
-// before Kafka 2.3, nothing.
 func mayWrite(m *sarama.TopicMetadata) error {
-	const write, untold = 1 << int(sarama.AclOperationWrite), -1 << 31
-	if ops := m.TopicAuthorizedOperations; ops == untold || ops == 0 || ops&write != 0 {
+	if authorized(m, sarama.AclOperationWrite) {
 		return nil
 	}
 	return &ConfigError{Option: "right Write on topic " + m.Name, Err: errors.New("this user does not have it")}
+}
+
+// authorized reads the bit of an operation (KIP-430). It is true if the broker does not report
+// operations: it then sends the lowest number or, before Kafka 2.3, nothing.
+func authorized(m *sarama.TopicMetadata, operation sarama.AclOperation) bool {
+	const unreported = -1 << 31
+	ops := m.TopicAuthorizedOperations
+	return ops == unreported || ops == 0 || ops&(1<<int(operation)) != 0
 }
 
 // limits are the settings of a topic that decide whether records are safe in it, and

@@ -138,11 +138,7 @@ func (s *session) ask(now time.Time) {
 	if q == nil {
 		return
 	}
-	for _, n := range s.nodes {
-		if n.listed {
-			q.brokers = append(q.brokers, n.addr)
-		}
-	}
+	q.brokers = s.listedBrokers()
 	if q.first == "" {
 		q.first = s.metadataBroker(now)
 	}
@@ -152,6 +148,16 @@ func (s *session) ask(now time.Time) {
 		s.control.put(q)
 		s.asked <- q
 	})
+}
+
+// listedBrokers returns the addresses from the latest metadata.
+func (s *session) listedBrokers() (addrs []string) {
+	for _, n := range s.nodes {
+		if n.listed {
+			addrs = append(addrs, n.addr)
+		}
+	}
+	return addrs
 }
 
 func (s *session) nextQuestion(now time.Time) *question {
@@ -354,6 +360,10 @@ func (c *conn) createTopic(cfg *Config, name string, validate bool) (creation, e
 	if name == cfg.DeadLetters.Topic {
 		detail = cfg.DeadLetters.detail()
 	}
+	return c.createTopicWith(cfg, name, detail, validate)
+}
+
+func (c *conn) createTopicWith(cfg *Config, name string, detail *sarama.TopicDetail, validate bool) (creation, error) {
 	refusedSettings := []sarama.KError{sarama.ErrInvalidConfig, sarama.ErrPolicyViolation, sarama.ErrInvalidRequest}
 	for {
 		resp, err := c.broker.CreateTopics(sarama.NewCreateTopicsRequest(protocol, map[string]*sarama.TopicDetail{name: detail}, cfg.controlTimeout(), validate))

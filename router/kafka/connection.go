@@ -155,6 +155,11 @@ func (m *mailbox) post(a answer) {
 	m.mu.Lock()
 	m.answers = append(m.answers, a)
 	m.mu.Unlock()
+	m.signal()
+}
+
+// signal wakes the session.
+func (m *mailbox) signal() {
 	select {
 	case m.filled <- struct{}{}:
 	default:

@@ -89,7 +89,7 @@ type deadLetterLog struct {
 // tolerates answers whether what a topic refuses becomes a dead letter instead of ending
 // the session. What the dead-letter topic itself refuses does not.
 func (s *session) tolerates(topic string) bool {
-	return s.cfg.DeadLetters.enabled() && topic != s.cfg.DeadLetters.Topic
+	return s.cfg.DeadLetters.enabled() && topic != s.cfg.DeadLetters.Topic && (s.txn == nil || s.txn.tolerates(topic))
 }
 
 // sendDeadLetter queues a message that is in no queue, and was refused, for the dead-letter

@@ -30,8 +30,9 @@ func (e *encoder) build(cfg *Config, r *request) *sarama.ProduceRequest {
 	req := &sarama.ProduceRequest{
 		RequiredAcks: sarama.WaitForAll,
 		// The broker times out a little earlier than we do, so that its error reaches us.
-		Timeout: int32(cfg.RequestTimeout.Milliseconds() * 9 / 10),
-		Version: produceVersion,
+		Timeout:         int32(cfg.RequestTimeout.Milliseconds() * 9 / 10),
+		Version:         produceVersion,
+		TransactionalID: r.transactionalID,
 	}
 	for _, sent := range r.parts {
 		e.batches = append(e.batches, sarama.RecordBatch{
@@ -42,6 +43,7 @@ func (e *encoder) build(cfg *Config, r *request) *sarama.ProduceRequest {
 			ProducerID:           sent.who.id,
 			ProducerEpoch:        sent.who.epoch,
 			FirstSequence:        sent.sequence,
+			IsTransactional:      r.transactionalID != nil,
 		})
 		b := &e.batches[len(e.batches)-1]
 		e.fill(b, &sent.messages, &cfg.DeadLetters)

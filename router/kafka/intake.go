@@ -103,6 +103,9 @@ func (s *session) checkLocally(m *Message, size int) (reason, detail string) {
 	if err := schema.CheckTopicName(m.Topic); err != nil {
 		return ReasonTopicName, err.Error()
 	}
+	if s.isReceipts(m.Topic) && s.txn.phase != phaseReceipts {
+		return ReasonTopicName, "this topic is reserved for the receipts of transactional.id"
+	}
 	if size += batchOverhead; size > s.cfg.MaxRequestSize {
 		return ReasonTooLarge, fmt.Sprintf("with %d bytes it is larger than max.request.size, %d", size, s.cfg.MaxRequestSize)
 	}
@@ -127,6 +130,9 @@ func (s *session) route(t *topic, m *Message, now time.Time) {
 		p.lingerAt = now.Add(s.cfg.Linger)
 	}
 	p.queue.push(m)
+	if s.txn != nil && !s.isReceipts(t.name) {
+		s.txn.include(p)
+	}
 	s.schedule(p, now)
 }
 

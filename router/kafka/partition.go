@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"time"
@@ -48,6 +49,8 @@ type partition struct {
 	baseSeq  int32
 	nextSeq  int32 // of the next batch
 	pipeline
+
+	inTransaction bool // enlisted in the current Kafka transaction, or about to be
 
 	place    place
 	due      time.Time // while place is timed
@@ -161,6 +164,10 @@ const stubborn = 4
 // renew has a partition go on under a later epoch, because the broker does not go on
 // with this one. Other partitions keep theirs for what they have sent.
 func (s *session) renew(p *partition, reason string) {
+	if s.txn != nil { // only the coordinator changes a transactional epoch
+		s.txn.abandon(fmt.Errorf("partition %d of topic %q needs a new producer epoch: %s", p.id, p.topic.name, reason))
+		return
+	}
 	s.obs.Rebuilt(reason)
 	s.log.Warn().Str("reason", reason).Str("topic", p.topic.name).Int32("partition", p.id).
 		Int64("producer_id", p.who.id).Int16("epoch", p.who.epoch).

@@ -48,6 +48,7 @@ type Producer struct {
 	running       atomic.Bool
 	partitions    atomic.Int64 // of the topics that this Run knows
 	admitted      bool         // the cluster has let us in once: from then on, only records end a Run
+	transacted    bool         // the same for RunTransactional
 	cluster       string       // its id
 	who           identity     // the latest; partitions may still have older ones
 	deadLetterLog deadLetterLog
@@ -160,6 +161,11 @@ type Message struct {
 
 	// Row is its number in the transaction, from 1; 0 if it has no place there.
 	Row int
+
+	// Table and Position identify a row in both polling and streaming, so that RunTransactional
+	// recognizes it in either. Position is 0 if LSN and Row are to identify it.
+	Table    string
+	Position uint64
 
 	// Refused says that this record stands for an event that never became one: it
 	// goes to the dead-letter topic at once. Set by the Source; nil for all others.

@@ -38,6 +38,9 @@ const maxRequestRecords = 8192
 // fillRequest takes the batches whose turn it is, at most one for each partition.
 func (s *session) fillRequest(n *node, now time.Time) *request {
 	r := &request{node: n, sentAt: now, parts: make([]part, 0, len(n.waiting))}
+	if s.txn != nil {
+		r.transactionalID = &s.txn.cfg.ID
+	}
 	for p := s.nextPartition(n); p != nil && r.records < maxRequestRecords; p = s.nextPartition(n) {
 		room, batch := s.requestCap()-r.bytes-p.overhead(), p.unsent()
 		if len(r.parts) > 0 && (batch != nil && batch.bytes > room || batch == nil && int(p.queue.head.size) > room) {
@@ -130,6 +133,8 @@ type request struct {
 	sentAt  time.Time
 	decided atomic.Bool // set by the sender before it writes, or by halt to prevent that
 	answer  *answer     // kept until all earlier requests to the broker have theirs
+
+	transactionalID *string // nil without transactions
 }
 
 // part is one partition's batch in a request.

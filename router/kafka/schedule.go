@@ -159,6 +159,11 @@ func (s *session) wake(now time.Time) time.Time {
 	if len(s.timers) > 0 {
 		sooner(s.timers[0].due)
 	}
+	if s.txn != nil {
+		if due := s.txn.wake(now); !due.IsZero() {
+			sooner(due)
+		}
+	}
 	for _, n := range s.nodes {
 		if n.busy() {
 			sooner(n.doubtAt)

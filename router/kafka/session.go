@@ -23,6 +23,9 @@ type session struct {
 	intake
 	questions
 
+	txn *transactor // nil without transactions
+	obs Observer    // the Producer's, or the transactor's wrapper
+
 	topics map[string]*topic
 	last   *topic // of the message before: most often this one's too
 	timers timers
@@ -41,6 +44,7 @@ type session struct {
 func newSession(p *Producer, src Source) *session {
 	s := &session{
 		Producer:  p,
+		obs:       p.obs,
 		intake:    intake{src: src, moreLeft: true, takeBuf: make([]*Message, 0, takeAtOnce)},
 		questions: questions{asked: make(chan *question, 1), refreshAt: time.Now().Add(p.cfg.MetadataMaxAge)},
 		topics:    make(map[string]*topic),
@@ -76,10 +80,13 @@ func (s *session) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return s.stop(context.Cause(ctx))
 		}
+		if s.txn != nil {
+			s.txn.step(ctx, now)
+		}
 		s.expire(now)
 		s.listen(now)
 		s.doubt(now)
-		if s.take(now); !s.moreLeft { // what waits together goes together
+		if s.take(now); !s.moreLeft && (s.txn == nil || s.txn.mayProduce(ctx, now)) { // what waits together goes together
 			s.dispatch(now)
 		}
 		s.ask(now)
@@ -128,7 +135,7 @@ func (s *session) finished() (error, bool) {
 	switch {
 	case s.fatal != nil:
 		return s.fatal, true
-	case s.held > 0:
+	case s.held > 0 && (s.txn == nil || s.unsendable == nil): // a transaction is aborted, so nothing is gained by waiting
 		return nil, false
 	case s.unsendable != nil:
 		return s.unsendable, true

@@ -191,6 +191,10 @@ func (s *session) lookAgain(t *topic, err error, now time.Time) {
 // topic.creation.enable says so, else by looking it up as every Kafka client does, which
 // makes brokers with auto.create.topics.enable create it.
 func (s *session) missing(t *topic, now time.Time) {
+	if s.isReceipts(t.name) {
+		s.txn.abandon(fmt.Errorf("the receipts topic %q does not exist", t.name))
+		return
+	}
 	t.missing, t.usable = true, false
 	if !s.cfg.creates(t.name) {
 		s.barred(t, sarama.ErrUnknownTopicOrPartition, "the topic does not exist, and the brokers have not made it", now)

@@ -16,6 +16,7 @@ func NewClient(brokers []string, more ...kgo.Opt) (*kgo.Client, error) {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(name), kgo.ConsumeTopics(service.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), // or it would see the aborted records of a relay with -transactional.id
 	}
 	client, err := kgo.NewClient(append(options, more...)...)
 	if err != nil {

@@ -26,6 +26,9 @@ func (n *notes) brokers(ctx context.Context) {
 	}
 	n.endpoints("brokers", s.Brokers, false)
 	n.judge("idempotent write", s.Identity, "the principal is authorized for idempotent writes")
+	if n.Transactions.Enabled() {
+		n.transactions(ctx)
+	}
 	n.targets(s)
 	for i := range s.Topics {
 		n.topic(&s.Topics[i])

@@ -98,7 +98,7 @@ func TestPatterns(t *testing.T) {
 		"outbox.event.$1": {name: "some", check: "kafka.topics", level: check.OK, message: "topics named outbox.event.*: 1"},
 		"other.$1":        {name: "none", check: "kafka.topics", level: check.Warning, message: "no topic is named other.*"},
 		"made.$1":         {name: "none, but they are made", check: "kafka.topics", level: check.OK, message: "topics named made.*: 0; missing ones are created"},
-		"other topic.$1":  {name: "no topic's name", check: "kafka.topic other topic.outbox-relay-check", level: check.Error, code: 2, message: "holds ' '"},
+		"other topic.$1":  {name: "no topic's name", check: "kafka.topic other topic.outbox-relay-check", level: check.Error, code: 2, message: "contains ' '"},
 	} {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()

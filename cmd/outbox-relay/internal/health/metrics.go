@@ -48,6 +48,7 @@ func withSlot(reg prometheus.Registerer, slot string) prometheus.Registerer {
 func RegisterAll(reg prometheus.Registerer) {
 	NewMetrics(reg, "", DefaultMaxTopics)
 	RegisterGauges(reg, "", func() Status { return Status{} })
+	RegisterProducerStats(reg, "", func() kafka.Stats { return kafka.Stats{} })
 }
 
 // NewMetrics registers the counters. At most maxTopics topics, and as many aggregate

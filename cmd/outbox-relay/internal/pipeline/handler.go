@@ -3,6 +3,7 @@ package pipeline
 import (
 	"bytes"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -56,9 +57,10 @@ var _ replication.Handler = (*Handler)(nil)
 
 // event is the input of the current record: a row, or the content of a message.
 type event struct {
-	table   *table // nil for a message
-	values  []schema.Datum
-	content []byte
+	table    *table // nil for a message
+	values   []schema.Datum
+	content  []byte
+	position uint64
 }
 
 // id returns the id column of a row, or nil.
@@ -117,8 +119,9 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 			return err
 		}
 	}
+	position := h.position(t, before, values)
 	values = t.project(values, &t.newRow)
-	h.startEvent(event{table: t, values: values})
+	h.startEvent(event{table: t, values: values, position: position})
 	if skipped, err := h.skipper.matches(h.place(), h.event.id()); skipped || err != nil {
 		return err
 	}
@@ -133,6 +136,22 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 		return h.reject(rowFailure, err)
 	}
 	return h.emit()
+}
+
+// position returns the value under which polling reads an inserted row, or 0 if there is none.
+// It lets a slot recovery recognize the events that the stream has already committed to Kafka.
+func (h *Handler) position(t *table, before, values []schema.Datum) uint64 {
+	switch {
+	case h.feed.Polled:
+		return uint64(h.transaction.CommitLSN)
+	case t.positionColumn < 0 || before != nil:
+		return 0
+	}
+	position, err := strconv.ParseUint(string(columnText(values, t.positionColumn)), 10, 63)
+	if err != nil {
+		return 0
+	}
+	return position
 }
 
 // Message implements replication.Handler.
@@ -183,6 +202,7 @@ func (h *Handler) enqueue(refusal *kafka.Refusal) error {
 	h.cfg.Tracer.Enter(&h.record)
 	queued := queue.Event{Record: &h.record, Refusal: refusal, Row: h.row}
 	if t := h.event.table; t != nil {
+		queued.Table, queued.Position = t.name, h.event.position
 		queued.AggregateType = h.aggregateType(columnText(h.event.values, t.plan.RouteColumn()), h.record.Topic)
 	}
 	for !h.writer.TryAdd(queued) {

@@ -21,6 +21,8 @@ type Options struct {
 	Unavailable    []byte                     // unavailable.value.placeholder
 	After          func(*router.Record) error // transforms.after; may be nil
 	Errors         Errors
+	// PositionColumn, if set, identifies streamed rows as polling would; see Handler.position.
+	PositionColumn string
 }
 
 // Errors is the policy for events that cannot be relayed.

@@ -18,6 +18,9 @@ type table struct {
 	idColumn  int // in a projected row
 	keyColumn int
 
+	name           string
+	positionColumn int // in a full row; -1 if Options.PositionColumn is not among them
+
 	newRow    []schema.Datum // reused buffers
 	oldRow    []schema.Datum
 	filledRow []schema.Datum
@@ -27,7 +30,7 @@ type table struct {
 
 // bindTable applies column.exclude.list and plans the routing.
 func (o *Options) bindTable(rel *schema.Relation) (*table, error) {
-	t := &table{rel: rel, enums: enumColumns(rel)}
+	t := &table{rel: rel, enums: enumColumns(rel), name: rel.String(), positionColumn: rel.Index(o.PositionColumn)}
 	if !o.ExcludeColumns.Empty() {
 		t.rel = new(*rel)
 		t.rel.Columns = nil

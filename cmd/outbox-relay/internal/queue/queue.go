@@ -26,6 +26,9 @@ type Limits struct {
 // a full queue of mixed sizes would allocate for most records.
 func (l Limits) MaxMemory() int { return l.Bytes + min(l.Bytes/4, math.MaxInt-l.Bytes) }
 
+// MaxRecords returns how many records fit within both limits at most.
+func (l Limits) MaxRecords() int { return max(1, min(l.Records, l.Bytes/entryOverhead)) }
+
 // Config configures a Queue. The functions are optional.
 type Config struct {
 	Limits Limits

@@ -20,6 +20,8 @@ type Event struct {
 	Refusal       *kafka.Refusal // non-nil for a dead letter
 	Row           int            // number within the transaction, from 1
 	AggregateType string         // groups the record in Stats
+	Table         string         // see kafka.Message
+	Position      uint64
 }
 
 // segment is the part of one transaction that a batch holds.
@@ -79,6 +81,7 @@ func (w *Writer) add(e *entry, size int, event Event) {
 	e.aggregateType = event.AggregateType
 	m, t := &e.message, &w.transaction
 	m.LSN, m.Refused = t.Position, event.Refusal
+	m.Table, m.Position = event.Table, event.Position
 	m.Row, m.Committed = 0, 0 // marks a snapshot row
 	if !t.Committed.IsZero() {
 		m.Row, m.Committed = event.Row, t.Committed.UnixMicro()

@@ -55,6 +55,9 @@ func producerError(origin pipeline.Origin, err error) error {
 	if record, ok := errors.AsType[*kafka.RecordError](err); ok {
 		return origin.Rejected(record)
 	}
+	if errors.Is(err, kafka.ErrTransaction) {
+		return transactionError(err)
+	}
 	if errors.As(err, new(*kafka.ConfigError)) {
 		return pipeline.Fatal(classify(err))
 	}

@@ -24,6 +24,7 @@ type Config struct {
 	pipeline.Options
 
 	Producer        *kafka.Producer
+	Transactions    kafka.Transactions
 	Registry        *registry.Registry // nil without a schema registry
 	Limits          queue.Limits
 	ReadyMaxAge     time.Duration // ready.max-age
@@ -51,6 +52,9 @@ type Relay struct {
 
 // New returns a Relay. It does not connect.
 func New(cfg Config) *Relay {
+	if cfg.Transactions.Enabled() && cfg.Recover {
+		cfg.PositionColumn = cfg.Polling.Position
+	}
 	cfg.Replication.Routable = cfg.Routable
 	catalog := pipeline.NewCatalog()
 	monitor := health.NewMonitor(cfg.Metrics, cfg.Limits, cfg.ReadyMaxAge)
@@ -84,6 +88,9 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	defer func() { r.monitor.Ended(err, ExitCode(err)) }()
 	defer r.sources.Close()
 	if err := r.checkRegistryAuth(ctx); err != nil {
+		return err
+	}
+	if err := r.checkTransactionACLs(ctx); err != nil {
 		return err
 	}
 	for ctx.Err() == nil {

@@ -124,7 +124,7 @@ func (s *session) produce(ctx context.Context) error {
 		records, stopLookups = s.cfg.Registry.Source(ctx, s.queue, s.queue.Wake)
 		defer stopLookups()
 	}
-	err := s.cfg.Producer.Run(ctx, records)
+	err := s.runProducer(ctx, records)
 	if err != nil {
 		s.abort(errProducerFailed)
 	}

@@ -1,0 +1,141 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/receipt"
+	"github.com/outbox-relay/outbox-relay/router"
+)
+
+// backlog holds the events that are taken from the Source and not yet in a Kafka transaction. It
+// acknowledges those that an earlier session has committed.
+type backlog struct {
+	Replay
+	source   Source
+	producer *Producer
+	hasher   *receipt.Hasher
+	matcher  receipt.Matcher
+
+	messages     []*Message
+	fingerprints []receipt.Fingerprint // one for each message
+	taken        uint64                // messages, including the skipped ones
+	splitTxn     uint64                // the latest source transaction that did not fit in the queue
+	hasSplit     bool
+	unlogged     int // skipped events that the log does not mention yet
+
+	takeBuf []*Message
+	event   receipt.Event // a field, because it would escape to the heap
+}
+
+// replayable reports whether the message keeps its identity when it is read again. Snapshot rows do not.
+func replayable(m *Message) bool { return m.Row > 0 }
+
+// fill takes everything that the Source has. It reads receipts only before the session's first send.
+func (b *backlog) fill(ctx context.Context) error {
+	if b.takeBuf == nil {
+		b.takeBuf = make([]*Message, 0, takeAtOnce)
+	}
+	for more := true; more && ctx.Err() == nil; {
+		got := b.source.Take(b.takeBuf[:0])
+		more, b.taken = len(got) == cap(b.takeBuf), b.taken+uint64(len(got))
+		delivered := got[:0]
+		for _, m := range got {
+			switch added, err := b.add(ctx, m); {
+			case err != nil:
+				return err
+			case !added:
+				delivered = append(delivered, m)
+			}
+		}
+		b.skip(delivered)
+		clear(got)
+	}
+	return nil
+}
+
+// add reports false for a message that is already committed.
+func (b *backlog) add(ctx context.Context, m *Message) (bool, error) {
+	var fingerprint receipt.Fingerprint
+	if replayable(m) {
+		b.event = receipt.Event{Place: b.placeOf(m), Table: m.Table, Refused: m.Refused != nil, Record: &m.Record}
+		fingerprint = b.hasher.Sum(&b.event)
+		if delivered, err := b.matcher.Delivered(ctx, &b.event, fingerprint); delivered || err != nil {
+			return false, err
+		}
+	}
+	b.messages, b.fingerprints = append(b.messages, m), append(b.fingerprints, fingerprint)
+	return true, nil
+}
+
+func (b *backlog) placeOf(m *Message) receipt.Place {
+	if b.Window > 0 {
+		return receipt.Place{Position: m.Position}
+	}
+	return receipt.Place{LSN: m.LSN, Row: uint64(m.Row), Position: m.Position}
+}
+
+func (b *backlog) skip(delivered []*Message) {
+	p := b.producer
+	if len(delivered) > 0 {
+		b.source.Acked(delivered)
+		b.unlogged += len(delivered)
+		p.counters.deduplicated.Add(uint64(len(delivered)))
+		p.state.LastAck = time.Now() // a long replay is not a stall
+		p.show()
+	}
+	if b.unlogged > 0 && len(b.messages) > 0 {
+		p.log.Info().Int("events", b.unlogged).Msg("skipped replayed events that are already committed in Kafka")
+		b.unlogged = 0
+	}
+}
+
+// committable returns how many messages the next Kafka transaction may hold: all complete source
+// transactions. One is split only if it fills the queue by itself. Nothing may be unacknowledged
+// but the backlog.
+func (b *backlog) committable() int {
+	count := len(b.messages)
+	if count == 0 {
+		return 0
+	}
+	// After Take, which may have consumed the signal for a boundary.
+	complete, produced, full := b.Boundary()
+	last := b.messages[count-1].Txn
+	if b.taken == complete || b.hasSplit && last == b.splitTxn {
+		return count
+	}
+	// The last source transaction is open, or the Source still holds messages that may belong to it.
+	for count > 0 && b.messages[count-1].Txn == last {
+		count--
+	}
+	if count == 0 && full && b.taken == produced {
+		b.splitTxn, b.hasSplit = last, true
+		return len(b.messages)
+	}
+	return count
+}
+
+// remove moves the first count messages to events, and returns them with their receipts.
+func (b *backlog) remove(count int, events []*Message, receiptsTopic string) (_, receipts []*Message) {
+	const framing = batchOverhead + maxRecordOverhead + 8 // and the lengths of key, value and headers
+	capacity := receipt.Capacity(b.producer.cfg.MaxRequestSize - framing)
+	for start := 0; start < count; {
+		if !replayable(b.messages[start]) {
+			start++
+			continue
+		}
+		end := start + 1
+		for end < min(count, start+capacity) && replayable(b.messages[end]) {
+			end++
+		}
+		value := receipt.Receipt{Last: b.placeOf(b.messages[end-1]), Fingerprints: b.fingerprints[start:end]}.Encode()
+		receipts = append(receipts, &Message{Record: router.Record{Topic: receiptsTopic, Partition: receiptsPartition, Value: value, Timestamp: NoTimestamp}})
+		start = end
+	}
+	events = append(events, b.messages[:count]...)
+	b.messages, b.fingerprints = slices.Delete(b.messages, 0, count), slices.Delete(b.fingerprints, 0, count)
+	return events, receipts
+}
+
+func (b *backlog) drained() bool { return len(b.messages) == 0 && b.source.Closed() }

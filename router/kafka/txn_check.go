@@ -1,0 +1,177 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/IBM/sarama"
+)
+
+// transactionAccess is what a broker says about the resources that transactions need.
+type transactionAccess struct {
+	cfg        Transactions
+	clusterID  string
+	controller string // its address
+	brokers    []*sarama.Broker
+
+	idDenied bool
+	topic    *sarama.TopicMetadata // of the receipts
+	creation creation              // of a trial, if the topic is not known to exist
+}
+
+// inspectTransactions changes nothing and fences nobody, so it is safe beside a running relay.
+func (c *conn) inspectTransactions(cfg *Config, txn Transactions) (*transactionAccess, error) {
+	name := txn.ReceiptsTopic()
+	req := sarama.NewMetadataRequest(protocol, []string{name})
+	req.IncludeTopicAuthorizedOperations = true
+	meta, err := c.metadata(req)
+	if err != nil {
+		return nil, err
+	}
+	if len(meta.Topics) != 1 {
+		return nil, sarama.ErrIncompleteResponse
+	}
+	access := &transactionAccess{cfg: txn, brokers: meta.Brokers, topic: meta.Topics[0]}
+	if meta.ClusterID != nil {
+		access.clusterID = *meta.ClusterID
+	}
+	if i := slices.IndexFunc(meta.Brokers, func(b *sarama.Broker) bool { return b.ID() == meta.ControllerID }); i >= 0 {
+		access.controller = meta.Brokers[i].Addr()
+	}
+
+	// Every broker authorizes this request first, and then rejects its producer id.
+	code, _, err := addPartitions(c.broker, &sarama.AddPartitionsToTxnRequest{
+		Version:         3,
+		TransactionalID: txn.ID,
+		ProducerID:      math.MaxInt64,
+		TopicPartitions: map[string][]int32{name: {receiptsPartition}},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("test transactional.id at broker %s, which must support transactions: %w", c.addr, err)
+	}
+	access.idDenied = code == sarama.ErrTransactionalIDAuthorizationFailed
+
+	if code := access.topic.Err; code == sarama.ErrUnknownTopicOrPartition || classify(code) == denied {
+		access.creation, err = c.createTopicWith(cfg, name, receiptsDetail(cfg), true)
+	}
+	return access, err
+}
+
+// missingACLs returns a *ConfigError that names all of them, or nil.
+func (a *transactionAccess) missingACLs() error {
+	const grant = "\n\tkafka-acls.sh --bootstrap-server BROKER --add --allow-principal User:NAME --operation "
+	var missing []string
+	var commands string
+	if a.idDenied {
+		missing = append(missing, fmt.Sprintf("Write on transactional id %q", a.cfg.ID))
+		commands += grant + "Write --transactional-id " + a.cfg.ID
+	}
+	if operations := a.deniedOperations(); len(operations) > 0 {
+		missing = append(missing, fmt.Sprintf("%s on topic %q", strings.Join(operations, ", "), a.cfg.ReceiptsTopic()))
+		commands += grant + strings.Join(operations, " --operation ") + " --topic " + a.cfg.ReceiptsTopic()
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return &ConfigError{Option: "transactional.id", Err: fmt.Errorf("the Kafka principal lacks ACLs that exactly-once delivery requires: %s. Grant them:%s"+
+		"\nTo deliver at least once instead, start with an empty value:\n\t-transactional.id=", strings.Join(missing, "; "), commands)}
+}
+
+// deniedOperations returns what the principal may not do with the receipts topic.
+func (a *transactionAccess) deniedOperations() (operations []string) {
+	if a.topic == nil {
+		return nil
+	}
+	hidden := classify(a.topic.Err) == denied
+	if hidden || !authorized(a.topic, sarama.AclOperationRead) {
+		operations = append(operations, "Read")
+	}
+	if hidden || !authorized(a.topic, sarama.AclOperationWrite) {
+		operations = append(operations, "Write")
+	}
+	if code := a.creation.code; code == sarama.ErrTopicAuthorizationFailed || code == sarama.ErrClusterAuthorizationFailed {
+		operations = append(operations, "Create")
+	}
+	return operations
+}
+
+// TransactionFacts are what a cluster says about the requirements of RunTransactional.
+type TransactionFacts struct {
+	ACLs     error      // names the missing ones
+	Timeout  error      // transaction.timeout.ms is above the brokers' limit
+	Receipts TopicFacts // empty if ACLs is set
+	// Settings of the receipts topic; empty if they are not known.
+	CleanupPolicy string
+	RetentionMs   string
+	// Brokers is how many are available, and StateReplicas their
+	// transaction.state.log.replication.factor, or 0 if that is not known.
+	Brokers       int
+	StateReplicas int
+}
+
+// CheckTransactions queries a cluster without changing it or fencing a producer.
+func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*TransactionFacts, error) {
+	cfg = cfg.withDefaults()
+	k := checker{ctx: ctx, cfg: &cfg}
+	defer k.close()
+	access, err := k.inspectTransactions(txn)
+	if err != nil {
+		return nil, err
+	}
+	facts := &TransactionFacts{ACLs: access.missingACLs(), Brokers: len(access.brokers)}
+	k.brokers = access.brokers
+	// These settings need DescribeConfigs on the cluster, which the relay does not.
+	if value, err := k.brokerSetting("transaction.state.log.replication.factor"); err == nil {
+		facts.StateReplicas, _ = strconv.Atoi(value)
+	}
+	if value, err := k.brokerSetting("transaction.max.timeout.ms"); err == nil {
+		if limit, err := strconv.Atoi(value); err == nil && txn.timeout() > time.Duration(limit)*time.Millisecond {
+			facts.Timeout = timeoutTooLong(txn)
+		}
+	}
+	switch name := txn.ReceiptsTopic(); {
+	case facts.ACLs != nil:
+	case access.topic.Err == sarama.ErrUnknownTopicOrPartition:
+		facts.Receipts = TopicFacts{Name: name, Missing: true}
+		if access.creation.code != sarama.ErrNotController { // a trial at another broker shows nothing
+			facts.Receipts.Err = access.creation.receiptsError(name)
+		}
+	default:
+		const policy, retention = "cleanup.policy", "retention.ms"
+		facts.Receipts = k.topic(access.topic)
+		if settings, err := k.conn.settings(sarama.TopicResource, name, policy, retention); err == nil {
+			facts.CleanupPolicy, facts.RetentionMs = settings[policy], settings[retention]
+		}
+	}
+	return facts, nil
+}
+
+// MissingACLs returns a *ConfigError if a broker reports that RunTransactional would lack ACLs.
+// It returns nil if none responds. It fences nobody, and may be called from any goroutine.
+func (p *Producer) MissingACLs(ctx context.Context, txn Transactions) error {
+	k := checker{ctx: ctx, cfg: &p.cfg}
+	defer k.close()
+	access, err := k.inspectTransactions(txn)
+	if err != nil {
+		return nil // RunTransactional checks again, and reports why no broker responds
+	}
+	return access.missingACLs()
+}
+
+// inspectTransactions uses the first bootstrap server that is reachable.
+func (k *checker) inspectTransactions(txn Transactions) (*transactionAccess, error) {
+	var failed unreachable
+	for _, addr := range k.cfg.BootstrapServers {
+		err := k.reach(addr)
+		if err == nil {
+			return k.conn.inspectTransactions(k.cfg, txn)
+		}
+		failed = append(failed, err)
+	}
+	return nil, fmt.Errorf("reach Kafka: %w", failed)
+}
