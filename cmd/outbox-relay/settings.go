@@ -88,7 +88,7 @@ func declare() (*options.Set, *settings) {
 	s.declareTypes(set.Group("Column types"))
 	s.declareKafka(set.Group("Kafka"))
 	s.declareTransactions(set.Group("Kafka"))
-	s.declareSecurity(set.Group("Kafka"))
+	s.declareKafkaSecurity(set.Group("Kafka"))
 	s.declareTopics(set.Group("Topics"))
 	s.declareErrors(set.Group("Error handling"))
 	s.verify.declare(set.Group("Verifying and resending"))

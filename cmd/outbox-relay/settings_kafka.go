@@ -14,7 +14,7 @@ import (
 
 func (s *settings) declareKafka(g *options.Group) {
 	k := &s.kafka
-	g.List(&k.BootstrapServers, "bootstrap.servers", nil, "comma-separated `host:port` list of bootstrap brokers", options.Required())
+	options.Parsed(g, &k.BootstrapServers, "bootstrap.servers", "", "comma-separated `host:port` list of bootstrap brokers", parseBrokers, options.Required())
 	g.String(&k.ClientID, "client.id", kafka.DefaultClientID, "client `name` used in broker logs and quotas")
 	g.String(&k.CompressionType, "compression.type", "none", "compression codec for record batches", options.OneOf(kafka.CompressionTypes...))
 	g.Int(&k.BatchSize, "batch.size", kafka.DefaultBatchSize, "maximum batch size per partition, in `bytes`", options.AtLeast(1), options.AtMost(kafka.MaxSize))
@@ -25,25 +25,6 @@ func (s *settings) declareKafka(g *options.Group) {
 	g.Duration(&k.RetryBackoffMax, "retry.backoff.max.ms", kafka.DefaultRetryBackoffMax, "maximum retry backoff", options.AtLeast(time.Millisecond))
 	g.Duration(&k.MaxIdle, "connections.max.idle.ms", kafka.DefaultMaxIdle, "reconnect after this idle time; keep it below any load balancer's idle timeout", options.AtLeast(time.Millisecond))
 	g.Duration(&k.MetadataMaxAge, "metadata.max.age.ms", kafka.DefaultMetadataMaxAge, "interval between metadata refreshes", options.AtLeast(time.Millisecond))
-}
-
-func (s *settings) declareSecurity(g *options.Group) {
-	k := &s.kafka.Security
-	g.String(&k.Protocol, "security.protocol", "PLAINTEXT", "protocol used to connect to the brokers", options.OneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"))
-	g.String(&k.SASLMechanism, "sasl.mechanism", "", "SASL authentication mechanism", options.OneOf("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM"))
-	g.String(&k.SASLUsername, "sasl.username", "", "user `name`, for PLAIN and SCRAM")
-	g.Secret(&k.SASLPassword, "sasl.password", "password")
-	g.String(&k.OAuth.TokenEndpointURL, "sasl.oauthbearer.token.endpoint.url", "", "`URL` of the OAuth token endpoint (client credentials grant)")
-	g.String(&k.OAuth.ClientID, "sasl.oauthbearer.client.credentials.client.id", "", "OAuth client `id`")
-	g.Secret(&k.OAuth.ClientSecret, "sasl.oauthbearer.client.credentials.client.secret", "OAuth client secret")
-	g.String(&k.OAuth.Scope, "sasl.oauthbearer.scope", "", "OAuth `scopes` to request")
-	g.String(&k.SSLTruststoreLocation, "ssl.truststore.location", "", "PEM `file` with the CA certificates to trust instead of the system's")
-	g.String(&k.SSLTruststoreCertificates, "ssl.truststore.certificates", "", "trusted CA certificates as `PEM` text")
-	g.String(&k.SSLKeystoreLocation, "ssl.keystore.location", "", "PEM `file` with the client's certificate chain and private key")
-	g.String(&k.SSLKeystoreCertificateChain, "ssl.keystore.certificate.chain", "", "certificate chain as `PEM` text")
-	g.Secret(&k.SSLKeystoreKey, "ssl.keystore.key", "private key as PEM text")
-	g.Secret(&k.SSLKeyPassword, "ssl.key.password", "password of an encrypted private key (PKCS #8, PBES2)")
-	g.String(&k.SSLEndpointIdentificationAlgorithm, "ssl.endpoint.identification.algorithm", "https", "https verifies the broker's host name against its certificate; none disables that check", options.OneOf("https", "none"))
 }
 
 func (s *settings) declareTopics(g *options.Group) {
