@@ -63,6 +63,9 @@ func console(w io.Writer) io.Writer {
 	return zerolog.ConsoleWriter{
 		Out: w, NoColor: !terminal(w) || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb",
 		FormatTimestamp: func(v any) string { return fmt.Sprint(v) },
+		FormatPrepare:   extractAdvice,
+		FormatExtra:     writeAdvice,
+		FieldsExclude:   []string{adviceKey},
 	}
 }
 
