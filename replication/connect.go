@@ -17,6 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // Config is what a session needs to know. Durations of zero take the defaults
@@ -272,7 +273,7 @@ func authHint(config *pgx.ConnConfig, err error) string {
 	if config.Password == "" {
 		return "; no password was given: set -database.password.file or PGPASSWORD, and check that pg_hba.conf has a line such as:\n\t" + line
 	}
-	return "; check the password, and that pg_hba.conf has a line such as:\n\t" + line
+	return textfile.SecretHint(config.Password) + "; check the password, and that pg_hba.conf has a line such as:\n\t" + line
 }
 
 func tlsHint(config *pgx.ConnConfig, err error) string {
