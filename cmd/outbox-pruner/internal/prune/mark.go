@@ -148,7 +148,7 @@ func (s *pass) await(ctx context.Context, now catalog.Moment) (map[string]proof.
 		case err != nil || late == nil:
 			return seen, err
 		case timedOut:
-			return nil, replication.Transient.Problem(slotLag, "%s has not confirmed what was committed %s ago: the relay is down, lagging or blocked. "+
+			return nil, replication.Transient.Problem(slotLag, "relay %s has not confirmed what was committed %s ago: it is down, lagging or blocked. "+
 				"Only rows with earlier proof of delivery are deleted", strings.Join(late, ", "), waited.Round(time.Millisecond))
 		}
 		if confirmPoll.Wait(ctx, attempt) != nil {
