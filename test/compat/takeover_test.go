@@ -213,6 +213,17 @@ const slotInUse = `SELECT active FROM pg_replication_slots WHERE slot_name = $1`
 // startRelay starts the relay with the two files that Debezium ran with.
 func (m *migration) startRelay(t *testing.T) *procs.Proc {
 	t.Helper()
+	args := append(strings.Fields(takeoverArguments), "-web.listen-address", "127.0.0.1:0")
+	relay := proctest.StartProgram(t, procs.Config{Path: proctest.Build(t, procs.RelayPackage), Args: args, Dir: m.configDir(t)})
+	if _, err := relay.WaitLog(m.ctx, 0, procs.Field("message", "streaming")); err != nil {
+		t.Fatal(err)
+	}
+	return relay
+}
+
+// configDir returns a directory with the files that takeoverArguments names.
+func (m *migration) configDir(t *testing.T) string {
+	t.Helper()
 	dir := t.TempDir()
 	if err := m.connector.Write(filepath.Join(dir, "connector.json")); err != nil {
 		t.Fatal(err)
@@ -220,12 +231,7 @@ func (m *migration) startRelay(t *testing.T) *procs.Proc {
 	if err := os.Link(m.config.PropertiesFile(), filepath.Join(dir, "connect.properties")); err != nil {
 		t.Fatal(err)
 	}
-	args := append(strings.Fields(takeoverArguments), "-web.listen-address", "127.0.0.1:0")
-	relay := proctest.StartProgram(t, procs.Config{Path: proctest.Build(t, procs.RelayPackage), Args: args, Dir: dir})
-	if _, err := relay.WaitLog(m.ctx, 0, procs.Field("message", "streaming")); err != nil {
-		t.Fatal(err)
-	}
-	return relay
+	return dir
 }
 
 // takeoverArguments are those of the relay's command line in the document.
