@@ -15,6 +15,7 @@ type table struct {
 	oid          uint32
 	schema, name string
 	partitioned  bool
+	unlogged     bool // it or one of its partitions
 
 	mayRead     bool
 	rowSecurity bool   // applies to this role
@@ -40,6 +41,8 @@ func (t *table) quoted() string { return pgx.Identifier{t.schema, t.name}.Saniti
 func (t *table) String() string { return t.schema + "." + t.name }
 
 const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = 'p',
+		c.relpersistence = 'u' OR c.relkind = 'p' AND EXISTS (SELECT FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class part ON part.oid = inhrelid
+			WHERE inhparent = c.oid AND part.relpersistence = 'u'),
 		has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid),
 		coalesce(format_type(a.atttypid, NULL), ''), coalesce(a.attnotnull, false), coalesce(s.seqrelid::regclass::text, ''),
 		coalesce(s.looks, false), coalesce(s.seqcache, 0), coalesce(s.seqincrement, 0),
@@ -57,7 +60,7 @@ const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = '
 func (c *Config) find(ctx context.Context, conn *pgx.Conn) ([]*table, error) {
 	var found []*table
 	var t table
-	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.schema, &t.name, &t.partitioned, &t.mayRead, &t.rowSecurity,
+	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.schema, &t.name, &t.partitioned, &t.unlogged, &t.mayRead, &t.rowSecurity,
 		&t.column, &t.notNull, &t.sequence, &t.mayLook, &t.cache, &t.step, &t.last, &t.indexed}, func() error {
 		if c.Tables.Match(t.schema, t.name) && t.String() != c.Progress.String() {
 			one := t

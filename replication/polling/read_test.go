@@ -113,3 +113,18 @@ func TestUnsentOlderRowsAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestUnloggedTableIsReported(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	for _, persistence := range []string{"LOGGED", "UNLOGGED"} {
+		db.Exec(t, `ALTER TABLE outbox SET `+persistence)
+		var log bytes.Buffer
+		cfg := config(t, db.DSN, "a")
+		cfg.Log = zerolog.New(&log)
+		run(t, cfg, newEvents(), newCollector()).end(t, true)
+		if strings.Contains(log.String(), "SET LOGGED") != (persistence == "UNLOGGED") {
+			t.Errorf("%s: log: %s", persistence, &log)
+		}
+	}
+}

@@ -71,6 +71,9 @@ func (s *Source) open(ctx context.Context) (err error) {
 	}
 	for _, t := range tables {
 		log := s.cfg.Log.With().Stringer("table", t).Logger()
+		if t.unlogged {
+			log.Warn().Msg("the outbox or one of its partitions is UNLOGGED, so a PostgreSQL crash or failover loses its undelivered events; run ALTER TABLE ... SET LOGGED")
+		}
 		s.outboxes = append(s.outboxes, &outbox{table: *t, log: log})
 	}
 	rows, err := s.lead(ctx)
