@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,8 +16,8 @@ import (
 // system: a standby relay, the pruner, and a role with only the documented privileges.
 type deployment struct {
 	layout    layout
-	recover   bool   // the relays run with -slot.recover
-	retention string // of the pruner
+	recover   bool          // the relays run with -slot.recover
+	retention time.Duration // of the pruner
 }
 
 // layout is the kind of outbox table.
@@ -53,13 +54,16 @@ func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 	actions := where(kinds, func(k *kind) bool { return k.action })
 	p.addFault(r, actions)
 	possible := slices.DeleteFunc(slices.Clone(layouts), func(l layout) bool { return !p.faults[0].kind.fitsLayout(l) })
-	d := &deployment{layout: possible[r.IntN(len(possible))], recover: r.IntN(2) == 0, retention: []string{"0s", "1s"}[r.IntN(2)]}
+	d := &deployment{layout: possible[r.IntN(len(possible))], recover: r.IntN(2) == 0, retention: time.Duration(r.IntN(2)) * time.Second}
 	p.addFault(r, where(actions, func(k *kind) bool { return k.fitsLayout(d.layout) }))
 	if others := where(kinds, func(k *kind) bool { return !k.action && !k.alone }); r.IntN(2) == 0 && len(others) > 0 {
 		p.addFault(r, others)
 	}
 	if d.recover = d.recover || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
 		p.options = append(p.options, "-slot.recover")
+	}
+	if r.IntN(4) == 0 { // the pruner then empties the table, and the sequence takes long to catch up
+		p.shape, p.load.RowsPerSecond, p.load.MaxRows, p.load.HugeShare = "a trickle", 40, 3, 0
 	}
 	p.deployment, p.others = d, min(p.others, 500)
 }
@@ -112,11 +116,19 @@ func (r *round) startDeployment(ctx context.Context) (err error) {
 	return nil
 }
 
+// awaitPruning delays the faults until the pruner is at work, unless it keeps rows for a while.
+func (r *round) awaitPruning(ctx context.Context) error {
+	if d := r.plan.deployment; d == nil || d.retention > 0 {
+		return nil
+	}
+	return r.await(ctx, `SELECT (SELECT count(*) FROM outbox) < (SELECT count(*) FROM ledger)`)
+}
+
 // launchPruner starts a pruner that deletes rows as early as it can.
 func (r *round) launchPruner(more ...string) (*procs.Proc, error) {
 	return procs.Start(procs.Config{Path: r.stand.pruner, Args: append([]string{
-		"-database.url", r.stand.postgres.DSN(r.name), "-slot.name", r.name, "-retention", r.plan.deployment.retention,
-		"-interval", "200ms", "-pause", "0s", "-confirm.timeout", "1s", "-web.listen-address", "127.0.0.1:0",
+		"-database.url", r.stand.postgres.DSN(r.name), "-slot.name", r.name, "-retention", r.plan.deployment.retention.String(),
+		"-interval", "1s", "-pause", "0s", "-confirm.timeout", "1s", "-web.listen-address", "127.0.0.1:0",
 	}, more...)})
 }
 
@@ -126,6 +138,9 @@ func (r *round) judgeDeployment(ctx context.Context) {
 	polled := r.plan.polling || r.recoveries > 0 || r.logged(`"mode":"polling"`) > 0
 	if polled && r.plan.has(func(k *kind) bool { return k.reorders }) {
 		r.report.Inversions = nil
+	}
+	if !r.pruner.Running() && !r.plan.mayHalt() {
+		r.fail("the pruner has exited; last lines:\n%s", r.pruner.Tail(5))
 	}
 	kept, err := r.remainingIDs(ctx)
 	if err != nil {

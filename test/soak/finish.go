@@ -71,7 +71,7 @@ func (r *round) logged(text string) (n int) {
 // describeMissing adds the progress, and the positions of the missing events, to the round's log.
 func (r *round) describeMissing(ctx context.Context) {
 	var ids []string
-	for _, row := range r.report.Missing[:min(len(r.report.Missing), 50)] {
+	for _, row := range r.report.Missing[:min(len(r.report.Missing), 20)] {
 		ids = append(ids, row.ID)
 	}
 	out, err := r.execute(ctx, `SELECT id, position, xmin FROM outbox WHERE id = ANY ('{`+strings.Join(ids, ",")+`}') ORDER BY 2; `+

@@ -84,6 +84,9 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 				return err
 			}
 		}
+		if exited && len(advice) == 0 {
+			advice = r.lastAdvice()
+		}
 		if halted = exited || !ready && len(advice) > 0; halted || ready && len(advice) == 0 {
 			return nil
 		}
@@ -140,6 +143,21 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 		}
 	}
 	return repairs, nil
+}
+
+// lastAdvice returns the statement in the final error of a relay that has exited, if there is one.
+func (r *round) lastAdvice() []string {
+	for _, one := range r.relays() {
+		if one.current().Running() {
+			continue
+		}
+		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
+		if _, sql, found := strings.Cut(text, "run:\n\tUPDATE "); found {
+			r.note("exit: %s", text)
+			return []string{"UPDATE " + sql}
+		}
+	}
+	return nil
 }
 
 // mustKeepUndelivered gives the pruner another pass, and then looks for the rows that Kafka lacks.
