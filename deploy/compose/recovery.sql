@@ -115,6 +115,10 @@ BEGIN
         (SELECT max(mode) FROM "public"."outbox_relay" WHERE name = 'outbox_relay'),
         (SELECT 'replication' FROM pg_replication_slots WHERE slot_name = 'outbox_relay' AND database = current_database()),
         'replication');
+    -- The rows of a table that joins a streaming relay may still wait in the slot. A recovery must not skip them.
+    IF start_mode = 'replication' AND EXISTS (SELECT FROM "public"."outbox_relay" WHERE name = 'outbox_relay' AND NOT fresh) THEN
+        start_after := 0;
+    END IF;
     DELETE FROM "public"."outbox_relay" WHERE name = 'outbox_relay' AND outbox = target;
     INSERT INTO "public"."outbox_relay" (name, outbox, done, mode) VALUES ('outbox_relay', target, start_after, start_mode);
 END

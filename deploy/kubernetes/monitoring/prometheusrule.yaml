@@ -214,6 +214,15 @@ spec:
             description: Each time, the leader was down, frozen or disconnected from PostgreSQL for longer than lease.duration.
             runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayleasetakeovers
 
+        - alert: OutboxRelayFenced
+          expr: sum by (slot) (increase(outbox_relay_kafka_fenced_total[15m])) > 3
+          labels:
+            severity: warning
+          annotations:
+            summary: The relay of {{ $labels.slot }} is fenced repeatedly
+            description: Another deployment probably uses the same transactional.id. No event is lost, but duplicates are possible.
+            runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayfenced
+
         - alert: OutboxRelayEventsVanish
           expr: sum by (slot) (increase(outbox_relay_vanished_positions_total[15m])) > 0
           labels:
