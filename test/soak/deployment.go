@@ -49,6 +49,8 @@ const (
 	createLedgerTrigger = `CREATE TRIGGER ledger AFTER INSERT ON outbox REFERENCING NEW TABLE AS added EXECUTE FUNCTION copy_to_ledger()`
 )
 
+const createPrunerState = `CREATE TABLE outbox_pruner (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())`
+
 // drawActions draws one or two actions, and in half of the rounds one of the other faults.
 func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 	actions := where(kinds, func(k *kind) bool { return k.action })
@@ -79,7 +81,7 @@ func (d *deployment) String() string {
 // prepareDeployment creates what an administrator would before the first start.
 func (r *round) prepareDeployment(ctx context.Context) error {
 	d := r.plan.deployment
-	err := r.transaction(ctx, createTable[d.layout], `CREATE INDEX ON outbox (position)`, createLedger, createLedgerTrigger,
+	err := r.transaction(ctx, createTable[d.layout], `CREATE INDEX ON outbox (position)`, createLedger, createLedgerTrigger, createPrunerState,
 		`CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert', publish_via_partition_root = true)`)
 	if err == nil && !r.plan.polling {
 		err = r.exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, r.name)
@@ -104,16 +106,19 @@ func (r *round) startDeployment(ctx context.Context) (err error) {
 	if err := r.standby.start(); err != nil {
 		return err
 	}
+	switch {
+	case d.recover:
+		err = r.await(ctx, `SELECT checkpoint_at IS NOT NULL AND NOT fresh FROM outbox_relay`)
+	case r.plan.polling:
+		err = r.await(ctx, `SELECT NOT fresh FROM outbox_relay`)
+	}
+	if err != nil {
+		return err
+	}
 	if r.pruner, err = r.launchPruner(); err != nil {
 		return err
 	}
-	switch {
-	case d.recover:
-		return r.await(ctx, `SELECT checkpoint_at IS NOT NULL AND NOT fresh FROM outbox_relay`)
-	case r.plan.polling:
-		return r.await(ctx, `SELECT NOT fresh FROM outbox_relay`)
-	}
-	return nil
+	return r.await(ctx, `SELECT EXISTS (SELECT FROM outbox_pruner)`) // it never deletes rows from before its first pass
 }
 
 // awaitPruning delays the faults until the pruner is at work, unless it keeps rows for a while.
@@ -139,7 +144,7 @@ func (r *round) judgeDeployment(ctx context.Context) {
 	if polled && r.plan.has(func(k *kind) bool { return k.reorders }) {
 		r.report.Inversions = nil
 	}
-	if !r.pruner.Running() && !r.plan.mayHalt() {
+	if !r.pruner.Running() {
 		r.fail("the pruner has exited; last lines:\n%s", r.pruner.Tail(5))
 	}
 	kept, err := r.remainingIDs(ctx)

@@ -51,12 +51,8 @@ func (r *round) finish(ctx context.Context) {
 	}
 }
 
-// exactlyOnce reports whether duplicates are forbidden. The documented exceptions are snapshots, slot
-// recovery, and repairs that send rows again.
-func (r *round) exactlyOnce() bool {
-	losesSlot := r.plan.has(func(k *kind) bool { return k.losesSlot })
-	return r.plan.transactional && r.plan.before == 0 && !losesSlot && r.recoveries == 0 && r.interventions == 0
-}
+// exactlyOnce reports whether duplicates are forbidden. Of the documented exceptions, only snapshots occur here.
+func (r *round) exactlyOnce() bool { return r.plan.transactional && r.plan.before == 0 }
 
 func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }
 
