@@ -90,7 +90,7 @@ func serve(ctx context.Context, p daemon.Process, s *settings, set *options.Set)
 		page.Linger()
 		return err
 	}
-	if err := server.Together(ctx, p.Env, run, page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, s.fitProcessors); err != nil {
+	if err := server.Together(ctx, p.Env, run, page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, daemon.FitProcessors); err != nil {
 		code := relay.ExitCode(err)
 		log.Error().Err(err).Int("exit_code", code).Msg("relay stopped")
 		return daemon.Reported(&daemon.ExitError{Code: code, Err: err})
@@ -130,14 +130,6 @@ func (s *settings) complete(log zerolog.Logger, metrics *health.Metrics) (relay.
 	config.Replication, config.Polling = s.connection(), s.polls()
 	config.Metrics, config.Log, config.Database, config.Brokers = metrics, log, s.database.Name(), s.kafka.BootstrapServers
 	return config, errors.Join(errRouter, errRegistry, errTransforms)
-}
-
-// fitProcessors is not for zstd: sarama keeps one encoder for each processor that it has at the first batch, and would
-// build one anew for each batch beside it.
-func (s *settings) fitProcessors(ctx context.Context) {
-	if s.kafka.CompressionType != "zstd" {
-		daemon.FitProcessors(ctx)
-	}
 }
 
 // limitMemory keeps the garbage collector from letting the heap double: what is

@@ -214,13 +214,13 @@ func (p *partition) patience() int {
 func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 	s.countFailure(p, codeName(code))
 	if p.batch.n == 1 {
-		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker refuses a batch of this one record, of %d bytes before compression", p.batch.bytes+batchOverhead))
+		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker rejects this record even in a batch of its own (%d bytes before compression)", p.batch.bytes+batchOverhead))
 		s.schedule(p, now)
 		return
 	}
 	p.topic.maxBatch = max(1, min(p.topic.maxBatch, p.batch.bytes/2))
 	s.log.Warn().Str("topic", p.topic.name).Int("bytes", p.batch.bytes).Int("batch.size", p.topic.maxBatch).
-		Msg("broker refused a batch as too large, sending smaller ones")
+		Msg("broker rejected a batch as too large; reducing the batch size")
 	s.recut(p)
 	s.schedule(p, now)
 }

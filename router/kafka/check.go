@@ -76,7 +76,7 @@ func Check(ctx context.Context, cfg Config, topics Topics) (*Facts, error) {
 		for _, e := range s.Bootstrap {
 			failed = append(failed, e.Err)
 		}
-		return s, fmt.Errorf("reach Kafka: %w", failed)
+		return s, fmt.Errorf("connect to Kafka: %w", failed)
 	}
 	return s, k.facts(s, topics)
 }
@@ -207,7 +207,7 @@ func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
 		t.Missing, t.Err = true, k.leftToBrokers(m.Name)
 		return t
 	case classify(m.Err) == topicRefused, classify(m.Err) == denied:
-		t.Err = &ConfigError{Option: "right on topic " + m.Name, Err: fmt.Errorf("%s (%w)", codeName(m.Err), m.Err)}
+		t.Err = &ConfigError{Option: "ACL on topic " + m.Name, Err: fmt.Errorf("%s (%w)", codeName(m.Err), m.Err)}
 		return t
 	case m.Err != sarama.ErrNoError:
 		t.Err = fmt.Errorf("topic %q: %s (%w)", m.Name, codeName(m.Err), m.Err)
@@ -229,7 +229,7 @@ func mayWrite(m *sarama.TopicMetadata) error {
 	if authorized(m, sarama.AclOperationWrite) {
 		return nil
 	}
-	return &ConfigError{Option: "right Write on topic " + m.Name, Err: errors.New("this user does not have it")}
+	return &ConfigError{Option: "ACL Write on topic " + m.Name, Err: errors.New("the principal lacks it")}
 }
 
 // authorized reads the bit of an operation (KIP-430). It is true if the broker does not report
@@ -279,11 +279,11 @@ func (k *checker) leftToBrokers(name string) error {
 	value, err := k.brokerSetting(setting)
 	switch {
 	case err != nil:
-		err = fmt.Errorf("topic %q does not exist, and whether the brokers create it is not known: %w", name, err)
+		err = fmt.Errorf("topic %q does not exist, and the brokers' auto.create.topics.enable cannot be read: %w", name, err)
 	case value == "true":
 		return nil
 	default:
-		err = fmt.Errorf("topic %q does not exist (or this user may not see it), and the brokers' %s is off: its records would wait", name, setting)
+		err = fmt.Errorf("topic %q does not exist (or the principal may not describe it), and the brokers' %s is off: its records would wait", name, setting)
 	}
 	return &ConfigError{Option: "topic.creation.enable", Err: err}
 }
@@ -298,7 +298,7 @@ func (k *checker) brokerSetting(name string) (string, error) {
 	}
 	found, err := c.settings(sarama.BrokerResource, fmt.Sprint(b.ID()), name)
 	if err == nil && found[name] == "" {
-		err = fmt.Errorf("broker %s does not tell %s", c.addr, name)
+		err = fmt.Errorf("broker %s does not report %s", c.addr, name)
 	}
 	return found[name], err
 }

@@ -127,7 +127,7 @@ type questions struct {
 	askFailing  bool      // the mark for trouble
 }
 
-var errSilent = fmt.Errorf("no broker has answered for %v (it hangs, is cut off, or its listener has another security.protocol): %w", patience, os.ErrDeadlineExceeded)
+var errSilent = fmt.Errorf("no broker has responded for %v (check the brokers, the network and security.protocol): %w", patience, os.ErrDeadlineExceeded)
 
 // ask gives control its next question, the most urgent first.
 func (s *session) ask(now time.Time) {
@@ -280,7 +280,7 @@ func (s *session) answered(q *question, now time.Time) {
 	s.asking = false
 	s.state.Connected = q.failed == nil
 	if q.failed != nil {
-		s.askFailed(fmt.Errorf("reach Kafka: %w", q.failed), now)
+		s.askFailed(fmt.Errorf("connect to Kafka: %w", q.failed), now)
 		return
 	}
 	s.askAt = now.Add(q.throttle)
@@ -315,10 +315,10 @@ func (s *session) askFailed(err error, now time.Time) {
 func (c *conn) metadata(req *sarama.MetadataRequest) (*sarama.MetadataResponse, error) {
 	resp, err := c.broker.GetMetadata(req)
 	if err == nil && len(resp.Brokers) == 0 {
-		err = errors.New("it knows no broker, it is starting") // KAFKA-7924
+		err = errors.New("it lists no brokers and may still be starting") // KAFKA-7924
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask broker %s for topics: %w", c.addr, err)
+		return nil, fmt.Errorf("request metadata from broker %s: %w", c.addr, err)
 	}
 	return resp, nil
 }
@@ -332,14 +332,14 @@ func (c *conn) takeID() (*sarama.InitProducerIDResponse, error) {
 		ProducerEpoch:      nobody.epoch,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask broker %s for a producer id: %w", c.addr, err)
+		return nil, fmt.Errorf("request a producer id from broker %s: %w", c.addr, err)
 	}
 	return resp, nil
 }
 
 // unidentified is why a broker gave none.
 func unidentified(code sarama.KError) error {
-	const doing = "ask for a producer id"
+	const doing = "request a producer id"
 	if classify(code) == misconfigured {
 		return configError(code, doing)
 	}
@@ -371,7 +371,7 @@ func (c *conn) createTopicWith(cfg *Config, name string, detail *sarama.TopicDet
 			err = sarama.ErrIncompleteResponse
 		}
 		if err != nil {
-			return creation{}, fmt.Errorf("ask broker %s to create topic %q: %w", c.addr, name, err)
+			return creation{}, fmt.Errorf("create topic %q at broker %s: %w", name, c.addr, err)
 		}
 		verdict := resp.TopicErrors[name]
 		if detail.ConfigEntries != nil && slices.Contains(refusedSettings, verdict.Err) {
@@ -391,7 +391,7 @@ func (c *conn) settings(of sarama.ConfigResourceType, name string, settings ...s
 	resp, err := c.broker.DescribeConfigs(&sarama.DescribeConfigsRequest{Version: 2, Resources: []*sarama.ConfigResource{
 		{Type: of, Name: name, ConfigNames: settings}}})
 	if err != nil {
-		return nil, fmt.Errorf("ask broker %s for settings of %s: %w", c.addr, name, err)
+		return nil, fmt.Errorf("describe the configuration of %s at broker %s: %w", name, c.addr, err)
 	}
 	found := make(map[string]string)
 	for _, r := range resp.Resources {

@@ -131,7 +131,7 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
 	if len(c.BootstrapServers) == 0 {
-		errs = append(errs, errors.New("bootstrap.servers: is empty, give at least one host:port"))
+		errs = append(errs, errors.New("bootstrap.servers: is empty; list at least one host:port"))
 	}
 	for _, addr := range c.BootstrapServers {
 		errs = append(errs, checkAddr(addr))

@@ -77,7 +77,7 @@ func TestMisconfigured(t *testing.T) {
 	r := newRig(t, c.config())
 	denied := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
 	src := newSource(messages("a", 10, 10)...)
-	checkConfigError(t, r.fails(t, src), "right Write on the topics", "kafka-acls")
+	checkConfigError(t, r.fails(t, src), "ACL Write on the topics", "kafka-acls")
 	denied.Remove()
 	src.rewind()
 	r.runAll(t, src)
@@ -92,7 +92,7 @@ func TestProducerIDIsRetried(t *testing.T) {
 	src := newSource(messages("a", 100, 10)...)
 	r.runAll(t, src)
 	checkOnce(t, c, "a", src)
-	if n := r.obs.failed("COORDINATOR_LOAD_IN_PROGRESS"); n != 3 || strings.Count(r.log.String(), "takes records again") != 1 {
+	if n := r.obs.failed("COORDINATOR_LOAD_IN_PROGRESS"); n != 3 || strings.Count(r.log.String(), "sending to Kafka recovered") != 1 {
 		t.Errorf("%d failures were counted, want 3; the log must say once that it is over:\n%s", n, r.log)
 	}
 }

@@ -46,6 +46,7 @@ type conn struct {
 	cut context.CancelFunc
 
 	sender
+	zstd zstdTurn
 }
 
 // newConn does not dial. The end of life cuts the connection, too.
@@ -64,12 +65,14 @@ func (c *conn) Dial(network, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	context.AfterFunc(c.life, func() { _ = socket.Close() }) // whoever uses it gets the error
-	return newSocket(socket.(*net.TCPConn))
+	socket, err = newSocket(socket.(*net.TCPConn))
+	return c.zstd.watch(socket), err
 }
 
 // open dials and authenticates; cut ends it early. A ConfigError says that the
 // credentials or certificates at hand cannot be used.
 func (c *conn) open(cfg *Config, answerTimeout time.Duration) error {
+	c.zstd.needed = codecs[cfg.CompressionType] == sarama.CompressionZSTD
 	conf := sarama.NewConfig()
 	conf.ClientID = cfg.ClientID
 	conf.Version = protocol
@@ -108,13 +111,13 @@ func (c *Config) controlTimeout() time.Duration { return min(10*time.Second, c.R
 func (c *conn) checkVersion(cfg *Config) error {
 	resp, err := c.broker.ApiVersions(&sarama.ApiVersionsRequest{Version: apiVersionsOldest})
 	if err != nil {
-		return fmt.Errorf("ask broker %s for its versions: %w", c.addr, explain(err, cfg))
+		return fmt.Errorf("request API versions from broker %s: %w", c.addr, explain(err, cfg))
 	}
 	for _, api := range resp.ApiKeys {
 		if api.ApiKey == produceKey && api.MaxVersion < oldestProduce {
 			return &ConfigError{
 				Option: "bootstrap.servers",
-				Err:    fmt.Errorf("broker %s is older than Kafka 2.1 (it speaks produce version %d, needed is %d)", c.addr, api.MaxVersion, oldestProduce),
+				Err:    fmt.Errorf("broker %s is older than Kafka 2.1 (it supports Produce v%d, and v%d is required)", c.addr, api.MaxVersion, oldestProduce),
 			}
 		}
 	}

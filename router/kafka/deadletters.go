@@ -103,7 +103,7 @@ func (s *session) sendDeadLetter(e *RecordError) {
 	}
 	size := recordSize(m) + d.contextSize(m)
 	if size > maxDeadLetterSize {
-		s.refuseRecord(s.refusalOf(m, d.Topic, nil, ReasonTooLarge, fmt.Sprintf("as a dead letter it has %d bytes, at most %d can be sent", size, maxDeadLetterSize)))
+		s.refuseRecord(s.refusalOf(m, d.Topic, nil, ReasonTooLarge, fmt.Sprintf("the dead letter's %d bytes exceed the limit of %d", size, maxDeadLetterSize)))
 		return
 	}
 	s.deadLetters++
@@ -158,7 +158,7 @@ func (s *session) logDeadLetter(m *Message, partition int32, now time.Time) {
 	if d.LogRecord {
 		e.Bytes("key", shown(m.Key)).Int("value_bytes", len(m.Value)).Strs("headers", shownHeaders(m.Headers))
 	}
-	e.Msg("event that cannot be sent is in the dead-letter topic")
+	e.Msg("undeliverable event written to the dead-letter topic")
 	b.count = 0
 }
 

@@ -74,7 +74,7 @@ func TestDeadLetterIsRefused(t *testing.T) {
 	bad := src.given[300]
 	bad.Value = bytes.Repeat([]byte("x"), 2<<20)
 	err := newRig(t, c.withDeadLetters()).fails(t, src)
-	if !containsAll(err.Error(), `topic "dead"`, "MESSAGE_TOO_LARGE", `id "event-300"`, "LSN 1/12C", `meant for topic "a"`, "RECORD_TOO_LARGE", "max.message.bytes") {
+	if !containsAll(err.Error(), `topic "dead"`, "MESSAGE_TOO_LARGE", `id "event-300"`, "LSN 1/12C", `original topic was "a"`, "RECORD_TOO_LARGE", "max.message.bytes") {
 		t.Errorf("Run returned %v", err)
 	}
 	for i, m := range src.given[:301] {

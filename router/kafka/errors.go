@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // Reasons of a RecordError that no broker gave. All others are the names that
@@ -71,9 +73,9 @@ func (e *RecordError) Error() string {
 	switch r := e.Message.dead; {
 	case r == nil:
 	case r.Stage == StageRoute:
-		fmt.Fprintf(&b, "; it is a row that cannot be relayed: %s: %s", r.Reason, r.Detail)
+		fmt.Fprintf(&b, "; the row could not be routed: %s: %s", r.Reason, r.Detail)
 	default:
-		fmt.Fprintf(&b, "; it was meant for topic %q: %s: %s", shown(r.Topic), r.Reason, r.Detail)
+		fmt.Fprintf(&b, "; its original topic was %q: %s: %s", shown(r.Topic), r.Reason, r.Detail)
 	}
 	return b.String()
 }
@@ -116,11 +118,11 @@ func configError(code sarama.KError, doing string) *ConfigError {
 	option := "bootstrap.servers"
 	switch code {
 	case sarama.ErrClusterAuthorizationFailed:
-		option = "right Write on the topics" // before Kafka 2.8, IdempotentWrite on the cluster
-		err = fmt.Errorf("%w; grant the rights: kafka-acls.sh --add --allow-principal User:NAME --operation Write --operation Describe --topic TOPIC "+
+		option = "ACL Write on the topics" // before Kafka 2.8, IdempotentWrite on the cluster
+		err = fmt.Errorf("%w; grant the ACLs: kafka-acls.sh --add --allow-principal User:NAME --operation Write --operation Describe --topic TOPIC "+
 			"(before Kafka 2.8 also --operation IdempotentWrite --cluster)", err)
 	case sarama.ErrTransactionalIDAuthorizationFailed:
-		option = "right Write on the transactional id"
+		option = "ACL Write on the transactional id"
 	case sarama.ErrUnsupportedCompressionType:
 		option = "compression.type"
 	case sarama.ErrUnsupportedForMessageFormat:
@@ -149,16 +151,16 @@ func explain(err error, cfg *Config) error {
 	case errors.As(err, &certificate):
 		return explainTLS(err, "the broker")
 	case errors.As(err, &alert) && alert.Op == "remote error": // crypto/tls's name for an alert
-		return refused("ssl.keystore.location", fmt.Errorf("the broker refuses our side of TLS: %w", err))
+		return refused("ssl.keystore.location", fmt.Errorf("the broker rejected the TLS handshake or the client certificate: %w", err))
 	case classify(code) == misconfigured:
 		return explainCode(code, err, cfg)
 	case !hungUp(err):
 		return err
 	case cfg.Security.usesSASL():
-		return fmt.Errorf("%w (brokers hang up like this if user, password, sasl.mechanism %s or security.protocol %s is wrong)",
+		return fmt.Errorf("%w (the broker closed the connection; check the user name, the password, sasl.mechanism %s and security.protocol %s)",
 			err, cfg.Security.SASLMechanism, cfg.Security.Protocol)
 	}
-	return fmt.Errorf("%w (brokers hang up like this if security.protocol %s is not what the listener speaks)", err, cfg.Security.Protocol)
+	return fmt.Errorf("%w (the broker closed the connection; check that security.protocol %s matches its listener)", err, cfg.Security.Protocol)
 }
 
 // brokersCode is the broker's answer within an error, or the code of success.
@@ -186,9 +188,13 @@ func explainCode(code sarama.KError, err error, cfg *Config) error {
 	case mechanismMSK:
 		config.Option = "sasl.mechanism"
 		config.Err = fmt.Errorf("%w; the AWS identity needs kafka-cluster:Connect on the cluster, see docs/kafka.md", config.Err)
+	case sarama.SASLTypePlaintext, sarama.SASLTypeSCRAMSHA256, sarama.SASLTypeSCRAMSHA512:
+		if password, err := cfg.Security.SASLPassword(); err == nil {
+			config.Err = fmt.Errorf("%w%s", config.Err, textfile.SecretHint(password))
+		}
 	case sarama.SASLTypeOAuth:
 		config.Option = "sasl.oauthbearer.*"
-		config.Err = fmt.Errorf("%w; the token was given but the broker does not take it: compare its issuer, audience and scope with the broker's sasl.oauthbearer.expected.* and principal", config.Err)
+		config.Err = fmt.Errorf("%w; the broker rejected the token: compare its issuer, audience and scope with the broker's sasl.oauthbearer.expected.* and principal", config.Err)
 	}
 	return config
 }
@@ -202,11 +208,11 @@ func explainTLS(err error, who string) error {
 	switch {
 	case errors.As(err, &hostname):
 		return refused("ssl.endpoint.identification.algorithm",
-			fmt.Errorf("%w; reach %s by a name in its certificate (bootstrap.servers, the brokers' advertised.listeners), or set the option to none", err, who))
+			fmt.Errorf("%w; connect to %s by a name in its certificate (bootstrap.servers, the brokers' advertised.listeners), or set the option to none", err, who))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return refused("ssl.truststore.location", fmt.Errorf("%w; renew the certificate of %s or of its authority, or set this machine's clock", err, who))
+		return refused("ssl.truststore.location", fmt.Errorf("%w; renew the certificate of %s or its CA certificate, or correct this machine's clock", err, who))
 	case errors.As(err, &unknown):
-		return refused("ssl.truststore.location", fmt.Errorf("%w; name a PEM file with the authority that signed the certificate of %s", err, who))
+		return refused("ssl.truststore.location", fmt.Errorf("%w; provide the CA certificate that signed the certificate of %s", err, who))
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return refused("ssl.truststore.location", err)
 	}
@@ -231,7 +237,7 @@ type unreachable []error
 
 func (u unreachable) Error() string {
 	if len(u) == 0 {
-		return "no broker was asked"
+		return "no broker was contacted"
 	}
 	texts := make([]string, len(u))
 	for i, err := range u {

@@ -107,7 +107,7 @@ func (s *session) checkLocally(m *Message, size int) (reason, detail string) {
 		return ReasonTopicName, "this topic is reserved for the receipts of transactional.id"
 	}
 	if size += batchOverhead; size > s.cfg.MaxRequestSize {
-		return ReasonTooLarge, fmt.Sprintf("with %d bytes it is larger than max.request.size, %d", size, s.cfg.MaxRequestSize)
+		return ReasonTooLarge, fmt.Sprintf("its %d bytes exceed max.request.size, %d", size, s.cfg.MaxRequestSize)
 	}
 	if m.Timestamp < 0 || m.Timestamp > maxTimestamp {
 		return ReasonTimestamp, fmt.Sprintf("timestamp %d ms is not between 1970 and 2262", m.Timestamp)
@@ -142,7 +142,7 @@ func (s *session) routeWaiting(t *topic, now time.Time) {
 		m := t.waiting.pop()
 		if m.dead == nil && int(m.Partition) >= len(t.partitions) {
 			s.unhold(m)
-			e := s.refusalOf(m, t.name, nil, ReasonNoPartition, fmt.Sprintf("the topic has partitions 0 to %d only", len(t.partitions)-1))
+			e := s.refusalOf(m, t.name, nil, ReasonNoPartition, fmt.Sprintf("the topic only has partitions 0 to %d", len(t.partitions)-1))
 			e.Partition = m.Partition
 			s.refuseRecord(e)
 			continue // without a dead-letter topic, nothing behind it is left

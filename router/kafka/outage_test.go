@@ -29,7 +29,7 @@ func TestBrokerComesLater(t *testing.T) {
 	run.finish(src)
 	checkOnce(t, c, "a", src)
 	r.connected(t, true)
-	if log := r.log.String(); strings.Count(log, "retrying") != 1 || !strings.Contains(log, "takes records again") {
+	if log := r.log.String(); strings.Count(log, "retrying") != 1 || !strings.Contains(log, "sending to Kafka recovered") {
 		t.Errorf("the log does not say once that there is trouble, and that it is over:\n%s", log)
 	}
 }
@@ -203,7 +203,7 @@ func TestAnotherClusterBehindTheSameName(t *testing.T) {
 	door.Forward(c.Addrs()[0])
 	old.refuse(true)
 	src.give(messages("a", 20, 1)[10:]...)
-	if err := run.wait(); err == nil || !strings.Contains(err.Error(), "another cluster") {
+	if err := run.wait(); err == nil || !strings.Contains(err.Error(), "cluster id changed") {
 		t.Fatalf("Run returned %v", err)
 	}
 	src.rewind()

@@ -171,7 +171,7 @@ func (s *session) renew(p *partition, reason string) {
 	s.obs.Rebuilt(reason)
 	s.log.Warn().Str("reason", reason).Str("topic", p.topic.name).Int32("partition", p.id).
 		Int64("producer_id", p.who.id).Int16("epoch", p.who.epoch).
-		Msg("broker does not go on with this producer epoch, sending again under the next what is not acknowledged")
+		Msg("broker rejected the producer's sequence or epoch; resending unacknowledged records with a new epoch")
 	switch {
 	case p.attempts >= stubborn:
 		s.who = nobody

@@ -92,7 +92,7 @@ func (p *Producer) Partitions() int { return int(p.partitions.Load()) }
 // Connections are kept for the next Run.
 func (p *Producer) Run(ctx context.Context, src Source) error {
 	if !p.running.CompareAndSwap(false, true) {
-		return errors.New("run producer: it is running already")
+		return errors.New("run producer: it is already running")
 	}
 	defer p.running.Store(false)
 	s := newSession(p, src)
@@ -280,7 +280,7 @@ func (t *trouble) raise(mark *bool, now time.Time, at where, err error) {
 	if at.broker != "" {
 		event.Str("broker", at.broker)
 	}
-	event.Msg("Kafka does not take records, retrying")
+	event.Msg("cannot send to Kafka, retrying")
 }
 
 // clear takes a mark back because what had failed works again.
@@ -292,6 +292,6 @@ func (t *trouble) clear(mark *bool, now time.Time) {
 	if t.marks--; t.marks > 0 {
 		return
 	}
-	t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg("Kafka takes records again")
+	t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg("sending to Kafka recovered")
 	t.state.RetryingSince, t.state.Failures = time.Time{}, 0
 }

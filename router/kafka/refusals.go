@@ -157,21 +157,21 @@ func (s *session) wayOut(topic, reason string) string {
 	case codeName(sarama.ErrMessageSizeTooLarge), codeName(sarama.ErrMessageSetSizeTooLarge):
 		return fmt.Sprintf("raise the topic's limit: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config max.message.bytes=N", server, topic)
 	case codeName(sarama.ErrTopicAuthorizationFailed):
-		return fmt.Sprintf("grant the rights: kafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME --operation Write --operation Describe --topic %s", server, topic)
+		return fmt.Sprintf("grant the ACLs: kafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME --operation Write --operation Describe --topic %s", server, topic)
 	case codeName(sarama.ErrClusterAuthorizationFailed):
-		return fmt.Sprintf("create topic %s by hand or grant Create on the cluster", topic)
+		return fmt.Sprintf("create topic %s manually, or grant Create on the cluster", topic)
 	case ReasonTopicName:
-		return "correct the value that the topic is made of, or its routing"
+		return "correct the value that selects the topic, or the routing options"
 	case ReasonTooLarge:
 		return "raise max.request.size here, and max.message.bytes of the topic if that is smaller"
 	case ReasonNoPartition:
-		return fmt.Sprintf("correct the column that the partition is taken from, or add partitions: kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N; a topic that is to be made needs a positive topic.creation.default.partitions", server, topic)
+		return fmt.Sprintf("correct the partition column, or add partitions: kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N; a topic that the relay creates needs a positive topic.creation.default.partitions", server, topic)
 	case codeName(sarama.ErrInvalidReplicationFactor): // also the answer while brokers are down
 		return "if no broker is down, set topic.creation.default.replication.factor to at most their number"
 	case ReasonTimestamp:
-		return "correct the column that the timestamp is taken from, or see message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic"
+		return "correct the timestamp column, or see message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic"
 	case codeName(sarama.ErrInvalidRecord), codeName(sarama.ErrInvalidMessage):
-		return "a topic with cleanup.policy=compact refuses records without a key; else the broker's log says what is wrong"
+		return "a topic with cleanup.policy=compact rejects records without a key; otherwise see the broker's log"
 	}
-	return "the broker's log says more"
+	return "see the broker's log"
 }

@@ -104,7 +104,7 @@ func refuses(t *testing.T, c *cluster, deadLetters bool, src *source, bad *kafka
 	return r
 }
 
-// The broker refuses a batch and does not say for which record: it is searched.
+// The broker rejects this record and does not say for which record: it is searched.
 func TestRefusedRecordIsSearched(t *testing.T) {
 	t.Parallel()
 	for code, hint := range map[*kerr.Error]string{

@@ -64,6 +64,8 @@ func (c *conn) produce(cfg *Config, r *request, mail *mailbox) error {
 		return errHalted
 	}
 	defer c.encoder.release()
+	c.zstd.acquire()
+	defer c.zstd.release()
 	err := c.broker.AsyncProduce(c.encoder.build(cfg, r), func(resp *sarama.ProduceResponse, err error) {
 		if err == nil && resp.ThrottleTime > 0 {
 			c.throttledUntil.Store(new(time.Now().Add(resp.ThrottleTime)))

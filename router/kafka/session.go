@@ -235,5 +235,5 @@ func (s *session) abandon() {
 			n.requests = nil
 		}
 	}
-	s.log.Warn().Stringer("after", s.cfg.AbandonTimeout).Msg("stopped waiting for Kafka's answers, records in flight may be sent again")
+	s.log.Warn().Stringer("after", s.cfg.AbandonTimeout).Msg("timed out waiting for Kafka's responses; records in flight may be duplicated")
 }

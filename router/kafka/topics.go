@@ -47,7 +47,7 @@ func (s *session) lookedUp(topics []string, meta *sarama.MetadataResponse, now t
 	if id := meta.ClusterID; id != nil && *id != s.cluster {
 		if s.cluster != "" { // where our producer id may be somebody else's
 			s.who = nobody
-			s.lose("the brokers' addresses lead to another cluster now: %s, before %s", *id, s.cluster)
+			s.lose("the Kafka cluster id changed to %s from %s; reconnecting", *id, s.cluster)
 		}
 		s.cluster = *id
 	}
@@ -113,12 +113,12 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 		return
 	}
 	if len(m.Partitions) < len(t.partitions) {
-		s.lose("topic %q has %d partitions and had %d, somebody made it anew: start again, so that keys go to the right ones",
+		s.lose("topic %q was recreated with %d partitions instead of %d; reconnecting to partition its keys again",
 			t.name, len(m.Partitions), len(t.partitions))
 		return
 	}
 	if t.missing {
-		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("topic that was missing is there")
+		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("missing topic is now available")
 	}
 	t.missing, t.create, t.eager = false, false, false
 	t.internal = m.IsInternal
@@ -197,7 +197,7 @@ func (s *session) missing(t *topic, now time.Time) {
 	}
 	t.missing, t.usable = true, false
 	if !s.cfg.creates(t.name) {
-		s.barred(t, sarama.ErrUnknownTopicOrPartition, "the topic does not exist, and the brokers have not made it", now)
+		s.barred(t, sarama.ErrUnknownTopicOrPartition, "the topic does not exist, and the brokers have not created it", now)
 		return
 	}
 	t.create, t.lookupAt = true, now

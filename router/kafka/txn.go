@@ -72,7 +72,7 @@ func (p *Producer) RunTransactional(ctx context.Context, src Source, cfg Transac
 		return err
 	}
 	if !p.running.CompareAndSwap(false, true) {
-		return errors.New("run producer: it is running already")
+		return errors.New("run producer: it is already running")
 	}
 	defer p.running.Store(false)
 

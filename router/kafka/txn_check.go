@@ -173,5 +173,5 @@ func (k *checker) inspectTransactions(txn Transactions) (*transactionAccess, err
 		}
 		failed = append(failed, err)
 	}
-	return nil, fmt.Errorf("reach Kafka: %w", failed)
+	return nil, fmt.Errorf("connect to Kafka: %w", failed)
 }

@@ -99,7 +99,7 @@ func (t *transactor) query(first string, request func(*conn) error) error {
 	s.control.put(q)
 	s.state.Connected = q.failed == nil && s.control.conn != nil
 	if !s.state.Connected {
-		return fmt.Errorf("reach Kafka: %w", q.failed)
+		return fmt.Errorf("connect to Kafka: %w", q.failed)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (made creation) receiptsError(topic string) error {
 	if made.code == sarama.ErrNoError || made.code == sarama.ErrTopicAlreadyExists {
 		return nil
 	}
-	err := fmt.Errorf("cannot create the receipts topic: %s: %s; create it: %s", codeName(made.code), made.text, createReceiptsCommand(topic))
+	err := fmt.Errorf("cannot create the receipts topic: %s: %s; create it:\n\t%s", codeName(made.code), made.text, createReceiptsCommand(topic))
 	if creationBarred(made.code) {
 		return &ConfigError{Option: "transactional.id", Err: err}
 	}
@@ -132,7 +132,7 @@ func (made creation) receiptsError(topic string) error {
 }
 
 func createReceiptsCommand(topic string) string {
-	return "kafka-topics.sh --create --topic " + topic + " --partitions 1 --config cleanup.policy=delete --config retention.ms=-1 " +
+	return "kafka-topics.sh --bootstrap-server BROKER --create --topic " + topic + " --partitions 1 --config cleanup.policy=delete --config retention.ms=-1 " +
 		"--config retention.bytes=1073741824 --config segment.bytes=67108864"
 }
 

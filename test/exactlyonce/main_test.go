@@ -61,8 +61,8 @@ func startBroker(ctx context.Context, _ struct{}) (*broker, error) {
 		Settings: map[string]string{
 			"transaction.abort.timed.out.transaction.cleanup.interval.ms": "250",
 
-			"authorizer.class.name":                      "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                                "User:ANONYMOUS",
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":           "User:ANONYMOUS",
 			"listener.name.sasl.sasl.enabled.mechanisms": "PLAIN",
 			"listener.name.sasl.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_` +
 				saslUser + `="` + saslPassword + `";`,

@@ -79,6 +79,9 @@ func (s *Status) sendProblem() string {
 		return "no broker is connected"
 	case retrying > retryGrace:
 		return fmt.Sprintf("the brokers have not acknowledged for %s: %s", retrying.Round(time.Second), k.LastError)
+	case stalled > retryGrace && s.age(k.ThrottledUntil) < retryGrace && !k.ThrottledUntil.IsZero():
+		return fmt.Sprintf("Kafka is throttling the relay because it exceeds a quota, and %d events are waiting; "+
+			"raise the quota of this user or client.id", s.Unacked.Events)
 	case stalled > retryGrace:
 		problem := fmt.Sprintf("the brokers have acknowledged nothing for %s, and %d events are waiting", stalled.Round(time.Second), s.Unacked.Events)
 		if retrying > 0 {

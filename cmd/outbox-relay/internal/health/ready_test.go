@@ -26,6 +26,10 @@ func TestReadiness(t *testing.T) {
 		{"leader election", func(s *Status) { s.Kafka.RetryingSince = ago(2) }, nil},
 		{"late", func(s *Status) { s.Unacked = Unacked{Events: 7, Oldest: ago(61)} }, []string{"ready.max-age"}},
 		{"stalled", stall, []string{"acknowledged nothing for 9s"}},
+		{"throttled", func(s *Status) {
+			stall(s)
+			s.Kafka.ThrottledUntil = ago(-3)
+		}, []string{"exceeds a quota"}},
 		{"one broker hangs", func(s *Status) { s.Kafka.OldestRequest = ago(6) }, []string{"one broker"}},
 		{"blocked topic", func(s *Status) { s.Kafka.RetryingSince = ago(6) }, []string{"not acknowledged for 6s"}},
 		{"blocked topic fills the queue", func(s *Status) { s.Kafka.RetryingSince, s.Unacked.Full = ago(6), true }, []string{"not acknowledged", "all topics are paused"}},
