@@ -7,11 +7,15 @@ import (
 	"time"
 )
 
-const (
-	chunkBytes = 16 << 10
-	queueLen   = 16 // chunks under way in one direction: what a delayed link holds
-	// pieceTime is how finely a throttled direction is cut up.
-	pieceTime = 20 * time.Millisecond
+// pieceTime is how finely a throttled direction is cut up.
+const pieceTime = 20 * time.Millisecond
+
+// window is the most that one direction of a connection holds. A delayed link carries one window per delay at most.
+type window struct{ chunks, chunkBytes int }
+
+var (
+	narrow = window{chunks: 16, chunkBytes: 16 << 10} // a stall soon blocks the sender
+	wide   = window{chunks: 256, chunkBytes: 256 << 10}
 )
 
 // chunk is what one read brought: bytes, or the end of the stream.
@@ -28,6 +32,7 @@ type lane struct {
 	way      Direction
 	from, to *net.TCPConn
 	queue    chan chunk
+	free     chan []byte // buffers of chunks that were written
 
 	passed int64       // bytes, counted by the writer
 	seen   *truncation // the last one the writer met
@@ -35,14 +40,34 @@ type lane struct {
 }
 
 func newLane(l *link, way Direction, from, to *net.TCPConn) *lane {
-	return &lane{link: l, way: way, from: from, to: to, queue: make(chan chunk, queueLen)}
+	chunks := l.proxy.window.chunks
+	return &lane{link: l, way: way, from: from, to: to, queue: make(chan chunk, chunks), free: make(chan []byte, chunks)}
+}
+
+func (n *lane) buffer() []byte {
+	select {
+	case buf := <-n.free:
+		return buf[:cap(buf)]
+	default:
+		return make([]byte, n.link.proxy.window.chunkBytes)
+	}
+}
+
+func (n *lane) recycle(c chunk) {
+	if c.ended {
+		return
+	}
+	select {
+	case n.free <- c.bytes:
+	default:
+	}
 }
 
 // read takes what comes until the stream ends. After a cut it goes on for as long as the deadline lets it, for nothing.
 func (n *lane) read() {
 	defer close(n.queue)
 	for {
-		buf := make([]byte, chunkBytes)
+		buf := n.buffer()
 		count, err := n.from.Read(buf)
 		if count > 0 {
 			n.put(chunk{bytes: buf[:count], at: time.Now()})
@@ -80,6 +105,7 @@ func (n *lane) write() {
 		case !n.pass(c.bytes) && !n.link.forgotten.Load():
 			n.link.end(RST)
 		}
+		n.recycle(c)
 	}
 }
 

@@ -51,6 +51,7 @@ const dialTimeout = 5 * time.Second // of the server, which is on this machine
 // Proxy is a listener and the connections made through it. Its methods may be called by several goroutines.
 type Proxy struct {
 	listener net.Listener
+	window   window
 	running  sync.WaitGroup
 
 	mu       sync.Mutex
@@ -65,12 +66,17 @@ type Proxy struct {
 
 // Listen makes a proxy on a free port of 127.0.0.1. target (host:port) may be empty until Forward names it. The caller
 // must call Close.
-func Listen(target string) (*Proxy, error) {
+func Listen(target string) (*Proxy, error) { return listen(target, narrow) }
+
+// ListenWide is like Listen, but holds enough bytes in flight that a Delay does not limit throughput.
+func ListenWide(target string) (*Proxy, error) { return listen(target, wide) }
+
+func listen(target string, w window) (*Proxy, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("listen for a proxy to %q: %w", target, err)
 	}
-	p := &Proxy{listener: listener, target: target, changed: make(chan struct{}), links: map[*link]bool{}}
+	p := &Proxy{listener: listener, window: w, target: target, changed: make(chan struct{}), links: map[*link]bool{}}
 	p.running.Go(p.accept)
 	return p, nil
 }
