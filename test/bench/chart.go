@@ -13,7 +13,7 @@ type bar struct {
 
 // colors are told apart also by people who do not see all of them (Okabe and Ito's palette). The others are gray.
 var colors = map[string]string{
-	nameRelay: "#0072b2", namePolling: "#0072b2", nameAvro: "#56b4e9", nameReceive: "#e69f00", nameDebezium: "#d55e00", nameTuned: "#cc79a7",
+	nameRelay: "#0072b2", namePolling: "#0072b2", nameReceive: "#e69f00", nameDebezium: "#d55e00", nameTuned: "#cc79a7",
 }
 
 const (
@@ -23,18 +23,21 @@ const (
 )
 
 // Bars show the rows per second of all backlogs. Lengths are relative to the largest of their group.
-func (r *report) Bars() []bar {
+func (r report) Bars() []bar {
 	var all []bar
 	top := chartTop
-	for _, b := range r.Drains {
-		title, largest := b.title, 0.0
-		for _, name := range b.names {
+	for _, b := range r.Boards {
+		if b.Section != backlogs && b.Section != polled {
+			continue
+		}
+		title, largest := b.Title, 0.0
+		for _, name := range b.Names {
 			if s := sum(b.values(name, speed)); s.max > largest { // not if it is NaN
 				largest = s.max
 			}
 		}
 		top += groupStep
-		for _, name := range b.names {
+		for _, name := range b.Names {
 			s := sum(b.values(name, speed))
 			if math.IsNaN(s.median) {
 				continue
@@ -52,7 +55,7 @@ func (r *report) Bars() []bar {
 }
 
 // Height is that of the chart.
-func (r *report) Height() int {
+func (r report) Height() int {
 	bars := r.Bars()
 	if len(bars) == 0 {
 		return chartTop

@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"maps"
-	"os/exec"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
 	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
@@ -14,108 +17,198 @@ import (
 
 // The contenders' names in tables.
 const (
-	nameRelay    = "outbox-relay"
-	nameAvro     = "outbox-relay, Avro"
-	namePolling  = "outbox-relay, polling"
-	nameReceive  = "pg_recvlogical"
-	nameReader   = "bare reader"
-	nameProducer = "bare producer"
-	nameBoth     = "bare reader and producer"
-	nameSlower   = "the slower bare program" // of reader and producer, in each round
-	nameLeases   = "row leases"
-	nameDebezium = "Debezium, defaults"
-	nameTuned    = "Debezium, tuned"
+	nameRelay         = "outbox-relay"
+	nameAvro          = "outbox-relay, Avro"
+	namePolling       = "outbox-relay, polling"
+	nameRecover       = "outbox-relay -slot.recover"
+	nameTransactional = "outbox-relay -transactional.id"
+	nameBaseline      = "baseline"
+	nameReceive       = "pg_recvlogical"
+	nameReader        = "bare reader"
+	nameProducer      = "bare producer"
+	nameBoth          = "bare reader and producer"
+	nameLeases        = "row-lease poller"
+	nameJava          = "Java producer"
+	nameDebezium      = "Debezium, defaults"
+	nameTuned         = "Debezium, tuned"
 )
 
 // contender is a program to be measured.
 type contender struct {
-	name  string
-	polls bool // the table; others read the WAL
-	ends  bool // when it is done; others run until all records have arrived
-	start func(context.Context, job) (*procs.Proc, error)
+	name          string
+	needs         setup
+	ends          bool // it exits when it is done; others run until all records have arrived
+	silent        bool // it sends nothing to Kafka
+	transactional bool
+	reference     bool // another project's program, or an outer bound; it runs -reference.rounds times
+	broker        link
+	database      link
+	start         starter
 }
 
-// job is what a contender is given to do.
-type job struct {
-	db      *database
-	dsn     string
-	slot    string   // which stands before the first row
-	prefix  string   // of topics; the aggregate type follows
-	topics  []string // all that exist
-	rows    int
-	payload int
-	end     string // position in the WAL behind the last row
-	dir     string // for files; a contender that is started again finds them there
+type starter func(context.Context, job) (*procs.Proc, error)
+
+// link is the path to a server. The zero value is a direct connection.
+type link struct {
+	proxied   bool
+	roundTrip time.Duration // added by the proxy
 }
 
-// relays are the relay that was built and, to compare it with, the one of -baseline.
-func (l *lab) relays() []contender { return l.relaysWith(nameRelay) }
+// delayed is the name of a contender that connects through a proxy.
+func delayed(name string, roundTrip time.Duration) string {
+	return name + ", " + strconv.FormatInt(roundTrip.Milliseconds(), 10) + " ms"
+}
 
-func (l *lab) relaysWith(name string, args ...string) []contender {
-	list := []contender{{name: name, start: startRelay(l.relay, args)}}
-	if l.baseline != "" && l.baselineTakes(args) {
-		list = append(list, contender{name: name + ", baseline", start: startRelay(l.baseline, args)})
+func (c contender) brokerAt(roundTrip time.Duration) contender {
+	c.name, c.broker = delayed(c.name, roundTrip), link{proxied: true, roundTrip: roundTrip}
+	return c
+}
+
+func (c contender) databaseAt(roundTrip time.Duration) contender {
+	c.name, c.database = delayed(c.name, roundTrip), link{proxied: true, roundTrip: roundTrip}
+	return c
+}
+
+func (l *lab) streaming() contender { return contender{name: nameRelay, start: startRelay(l.relay)} }
+
+var pollingArgs = []string{"-mode", "polling", "-lease.duration", "1s"}
+
+func (l *lab) polling() contender {
+	return contender{name: namePolling, needs: forPolling, start: startRelay(l.relay, pollingArgs...)}
+}
+
+func (l *lab) recovering() contender {
+	return contender{name: nameRecover, needs: forRecovery, start: startRelay(l.relay, "-slot.recover")}
+}
+
+func (l *lab) transactional() contender {
+	return contender{name: nameTransactional, transactional: true, start: func(ctx context.Context, j job) (*procs.Proc, error) {
+		return startRelay(l.relay, "-transactional.id", j.transactionalID())(ctx, j)
+	}}
+}
+
+func (l *lab) avro() contender {
+	return contender{name: nameAvro, start: startRelay(l.relay,
+		"-key.converter", "avro", "-key.converter.schema.registry.url", l.schemas.URL(),
+		"-value.converter", "avro", "-value.converter.schema.registry.url", l.schemas.URL())}
+}
+
+// withBaseline returns the relay and, with -baseline, the other build with the same arguments.
+func (l *lab) withBaseline(relay contender, args ...string) []contender {
+	if l.baseline == "" {
+		return []contender{relay}
 	}
-	return list
+	return []contender{relay, {name: nameBaseline, needs: relay.needs, start: startRelay(l.baseline, args...)}}
 }
 
-// baselineTakes reports whether the baseline has these options; an older build may not.
-func (l *lab) baselineTakes(args []string) bool {
-	help, _ := exec.Command(l.baseline, "-help", "all").CombinedOutput() // a program that does not run fails in its first round
-	return !slices.ContainsFunc(args, func(arg string) bool {
-		return strings.HasPrefix(arg, "-") && !strings.Contains(string(help), arg)
-	})
-}
-
-// readers do not need Java, whose driver knows no Unix socket.
-func (l *lab) readers() []contender {
-	list := l.relays()
-	if l.receive != "" {
-		list = append(list, contender{name: nameReceive, ends: true, start: l.startReceive})
-	}
-	list = append(list, contender{name: nameReader, ends: true, start: l.startFloor(floor.Reader)}, l.both())
-	return append(list, contender{name: nameProducer, ends: true, start: l.startFloor(floor.Producer)})
-}
+func (l *lab) relays() []contender { return l.withBaseline(l.streaming()) }
 
 func (l *lab) both() contender { return contender{name: nameBoth, start: l.startFloor(floor.Relay)} }
 
-func (l *lab) everybody() []contender {
-	return append(l.readers(), l.debeziums(map[string]string{"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10"},
-		map[string]string{"producer.linger.ms": "5", "producer.batch.size": "524288", "producer.buffer.memory": "67108864"})...)
-}
-
-func (l *lab) formats() []contender {
-	return append(l.relaysWith(nameAvro, "-key.converter", "avro", "-key.converter.schema.registry.url", l.schemas.URL(),
-		"-value.converter", "avro", "-value.converter.schema.registry.url", l.schemas.URL()), l.relays()...)
-}
-
-func (l *lab) pollers() []contender {
-	list := append(l.relaysWith(namePolling, "-mode", "polling", "-lease.duration", "1s"),
-		contender{name: nameLeases, start: l.startFloor(floor.Leases)})
-	for i := range list {
-		list[i].polls = true
+// readers read the WAL without Java, whose driver does not support Unix sockets.
+func (l *lab) readers() []contender {
+	list := append(l.relays(), l.both(), contender{name: nameReader, ends: true, silent: true, reference: true, start: l.startFloor(floor.Reader)})
+	if l.receive != "" {
+		list = append(list, contender{name: nameReceive, ends: true, silent: true, reference: true, start: l.startReceive})
 	}
 	return list
 }
 
-// live are those that bring rows from a table to a topic for as long as they run.
-func (l *lab) live() []contender {
-	list := append(l.relays(), l.pollers()[0], l.both())
-	return append(list, l.debeziums(map[string]string{"poll.interval.ms": "2"}, map[string]string{"producer.linger.ms": "0"})...)
+// The tuning of Debezium's connector and worker.
+var (
+	throughputConnector = map[string]string{"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10"}
+	throughputWorker    = map[string]string{"producer.linger.ms": "5", "producer.batch.size": "524288", "producer.buffer.memory": "67108864"}
+	latencyConnector    = map[string]string{"poll.interval.ms": "2"}
+	latencyWorker       = map[string]string{"producer.linger.ms": "0"}
+)
+
+func (l *lab) everybody() []contender {
+	producer := contender{name: nameProducer, ends: true, reference: true, start: l.startFloor(floor.Producer)}
+	return slices.Concat(l.readers(), []contender{producer}, l.debeziums(throughputConnector, throughputWorker))
+}
+
+// usual adds the slow programs only to a full run.
+func (l *lab) usual() []contender {
+	if l.full {
+		return l.everybody()
+	}
+	return l.readers()
+}
+
+func (l *lab) features() []contender {
+	return []contender{l.streaming(), l.recovering(), l.transactional(), l.avro()}
+}
+
+func (l *lab) pollers() []contender {
+	leases := contender{name: nameLeases, needs: forPolling, reference: true, start: l.startFloor(floor.Leases)}
+	return append(l.withBaseline(l.polling(), pollingArgs...), leases)
+}
+
+// The round trips that the proxies add.
+const (
+	near = 2 * time.Millisecond
+	far  = 20 * time.Millisecond
+)
+
+// distantBroker includes the proxy without a delay, to show what the proxy itself costs.
+func (l *lab) distantBroker() []contender {
+	list := []contender{l.streaming(), l.streaming().brokerAt(0)}
+	others := []contender{l.streaming(), {name: nameJava, ends: true, reference: true, start: l.startJava}}
+	for _, c := range l.debeziums(throughputConnector, throughputWorker) {
+		if c.name == nameTuned || l.full {
+			others = append(others, c)
+		}
+	}
+	for _, roundTrip := range []time.Duration{near, far} {
+		for _, c := range others {
+			list = append(list, c.brokerAt(roundTrip))
+		}
+	}
+	return list
+}
+
+func distantDatabase(relay func(*lab) contender) func(*lab) []contender {
+	return func(l *lab) []contender {
+		return []contender{relay(l), relay(l).databaseAt(0), relay(l).databaseAt(near)}
+	}
+}
+
+// live are the contenders of every latency comparison.
+func (l *lab) live() []contender { return append(l.relays(), l.polling(), l.both()) }
+
+func (l *lab) liveEverybody() []contender {
+	return slices.Concat(l.live(), []contender{l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
+}
+
+// liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.
+func (l *lab) liveBusy() []contender { return append(l.live(), l.recovering()) }
+
+// startJava runs Kafka's own producer benchmark. A payload file saves it from generating random bytes for each record.
+func (l *lab) startJava(_ context.Context, j job) (*procs.Proc, error) {
+	payload := filepath.Join(j.dir, "payload")
+	if err := os.WriteFile(payload, []byte(strings.Repeat("x", j.payload)), 0o600); err != nil {
+		return nil, err
+	}
+	return procs.Start(procs.Config{Path: "java", Args: []string{
+		"-Xmx512m", "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(l.jars, "*"),
+		"org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", j.bootstrap, "--topic", j.topics[0],
+		"--num-records", strconv.Itoa(j.rows), "--payload-file", payload, "--throughput", "-1",
+		"--command-property", "batch.size=262144",
+	}})
 }
 
 // startReceive starts the client that belongs to PostgreSQL.
 func (l *lab) startReceive(_ context.Context, j job) (*procs.Proc, error) {
 	return procs.Start(procs.Config{Path: l.receive, Args: []string{
 		"--dbname", j.dsn, "--slot", j.slot, "--start", "--no-loop", "--no-password", "--file", "/dev/null",
-		"--option", "proto_version=1", "--option", "publication_names=" + publication, "--endpos", j.end,
+		"--option", "proto_version=1", "--option", "publication_names=" + publication, "--endpos", j.db.end,
 	}})
 }
 
-func (l *lab) startFloor(name string) func(context.Context, job) (*procs.Proc, error) {
+func (l *lab) startFloor(name string) starter {
 	return func(_ context.Context, j job) (*procs.Proc, error) {
 		program := floor.Program{
-			Name: name, DSN: j.dsn, Slot: j.slot, Publication: publication, Brokers: l.kafka.Addrs(),
+			Name: name, DSN: j.dsn, Slot: j.slot, Publication: publication, Brokers: []string{j.bootstrap},
 			Prefix: j.prefix, Topics: j.topics, Rows: j.rows, Payload: j.payload,
 		}
 		return procs.Start(procs.Config{Path: l.self, Args: program.Args()})
@@ -123,12 +216,12 @@ func (l *lab) startFloor(name string) func(context.Context, job) (*procs.Proc, e
 }
 
 // startRelay runs a relay with its defaults, apart from where it reads and writes, and more.
-func startRelay(program string, more []string) func(context.Context, job) (*procs.Proc, error) {
+func startRelay(program string, more ...string) starter {
 	return func(_ context.Context, j job) (*procs.Proc, error) {
 		return procs.Start(procs.Config{Path: program, Args: append([]string{
 			"-database.url", j.dsn, "-slot.name", j.slot, "-publication.name", publication,
 			"-publication.autocreate.mode", "disabled", "-table.include.list", "public.outbox",
-			"-bootstrap.servers", j.db.lab.kafka.Bootstrap(), "-route.topic.replacement", j.prefix + "${routedByValue}",
+			"-bootstrap.servers", j.bootstrap, "-route.topic.replacement", j.prefix + "${routedByValue}",
 			"-web.listen-address", "127.0.0.1:0", "-log.format", "json",
 		}, more...)})
 	}
@@ -136,16 +229,16 @@ func startRelay(program string, more []string) func(context.Context, job) (*proc
 
 // debeziums are Debezium as it comes, and with other settings of connector and worker.
 func (l *lab) debeziums(connector, worker map[string]string) []contender {
-	if !l.Debezium {
+	if !l.debezium {
 		return nil
 	}
 	return []contender{
-		{name: nameDebezium, start: l.startDebezium(nil, nil)},
-		{name: nameTuned, start: l.startDebezium(connector, worker)},
+		{name: nameDebezium, reference: true, start: l.startDebezium(nil, nil)},
+		{name: nameTuned, reference: true, start: l.startDebezium(connector, worker)},
 	}
 }
 
-func (l *lab) startDebezium(connector, worker map[string]string) func(context.Context, job) (*procs.Proc, error) {
+func (l *lab) startDebezium(connector, worker map[string]string) starter {
 	return func(ctx context.Context, j job) (*procs.Proc, error) {
 		config := map[string]string{
 			"publication.name": publication, "publication.autocreate.mode": "disabled", "database.sslmode": "disable",
@@ -153,7 +246,7 @@ func (l *lab) startDebezium(connector, worker map[string]string) func(context.Co
 		}
 		maps.Copy(config, connector)
 		w, err := debezium.Start(ctx, debezium.Config{
-			Bootstrap: l.kafka.Bootstrap(), Dir: j.dir, Settings: worker,
+			Bootstrap: j.bootstrap, Dir: j.dir, Settings: worker,
 			Connectors: []debezium.Connector{debezium.Outbox("outbox", l.postgres.Port(), j.db.name, j.slot, config)},
 		})
 		if err != nil {

@@ -13,76 +13,32 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-// runTimeout is for one run of one contender; the slowest drains take half a minute.
-const runTimeout = 5 * time.Minute
-
-// warmUps is how many runs come before those that count.
-const warmUps = 2
-
-// compare runs each contender in each round. They take turns in being first. A run that fails is an error and leaves
-// its place on the board empty.
-func (l *lab) compare(ctx context.Context, title string, contenders []contender, run func(context.Context, contender) (result, error)) (*board, error) {
-	b := &board{title: title, runs: map[string][]result{}}
-	for _, c := range contenders {
-		b.names = append(b.names, c.name)
-		b.runs[c.name] = make([]result, l.Rounds)
-	}
-	bounded := func(c contender) (result, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, runTimeout, fmt.Errorf("not done within %v", runTimeout))
-		defer cancel()
-		return run(ctx, c)
-	}
-	// The broker's JVM compiles anew for each kind of load, and takes three times the processor meanwhile.
-	for range min(l.Rounds-1, warmUps) {
-		bounded(contenders[0]) //nolint:errcheck // it shows again in the rounds
-	}
-	var errs []error
-	for round := range l.Rounds {
-		for turn := range contenders {
-			if ctx.Err() != nil {
-				return b, errors.Join(errs...)
-			}
-			c := contenders[(round+turn)%len(contenders)]
-			r, err := bounded(c)
-			if err != nil {
-				err = fmt.Errorf("%s, round %d: %s: %w", title, round+1, c.name, err)
-				errs = append(errs, err)
-				l.say("%v", err)
-				continue
-			}
-			b.runs[c.name][round] = r
-			l.say("%s, round %d: %s %s", title, round+1, c.name, r)
-		}
-	}
-	return b, errors.Join(errs...)
-}
-
 // drain measures how fast each contender drains the same backlog.
 func (l *lab) drain(ctx context.Context, s shape) (b *board, err error) {
-	contenders := s.who(l)
-	db, err := l.newDatabase(ctx, "backlog", contenders[0].polls)
+	s, contenders := l.scaled(s), s.who(l)
+	needs := contenders[0].needs
+	for _, c := range contenders {
+		needs = max(needs, c.needs)
+	}
+	db, err := l.newDatabase(ctx, "backlog", needs)
 	defer func() { err = errors.Join(err, db.drop()) }()
+	if err == nil {
+		err = db.fill(ctx, s)
+	}
 	if err != nil {
 		return nil, err
 	}
-	l.say("%s: writing %d rows", s.name, s.rows)
-	end, err := db.fill(ctx, s)
-	if err != nil {
-		return nil, err
+	plan := trial{contenders: contenders, rows: s.rows, rounds: l.rounds, warmUps: 1}
+	if s.close && !l.quick && l.rounds > 1 {
+		plan.rounds = 2*l.rounds + 1
 	}
-	return l.compare(ctx, s.name, contenders, func(ctx context.Context, c contender) (r result, err error) {
-		j, err := l.newJob(ctx, db, s)
-		defer func() { err = errors.Join(err, j.remove()) }()
-		if err != nil {
-			return nil, err
-		}
-		j.end = end
-		return l.drainOnce(ctx, c, j)
+	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
+		return l.withJob(ctx, db, s, c, func(j job) (result, error) { return l.drainOnce(ctx, c, j) })
 	})
 }
 
 // drainOnce measures one contender until it is done, and kills it then, so that what it has used is what it needed.
-func (l *lab) drainOnce(ctx context.Context, c contender, j job) (result, error) {
+func (l *lab) drainOnce(ctx context.Context, c contender, j job) (r result, err error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.kafka.Addrs()...))
 	if err != nil {
 		return nil, err
@@ -113,11 +69,11 @@ func (l *lab) drainOnce(ctx context.Context, c contender, j job) (result, error)
 	if err != nil {
 		return nil, err
 	}
-	defer p.Close()
-	peak, err := c.awaitEnd(ctx, p, topics, j)
-	elapsed := time.Since(began)
+	defer func() { err = errors.Join(err, p.Close()) }()
+	seen, err := c.awaitEnd(ctx, p, topics, j)
+	ended := time.Now()
 	if err != nil {
-		return nil, fmt.Errorf("%w; its last lines:\n%s", err, p.Tail(20))
+		return nil, withOutput(err, p)
 	}
 	if err := p.Kill(); err != nil {
 		return nil, err
@@ -131,43 +87,90 @@ func (l *lab) drainOnce(ctx context.Context, c contender, j job) (result, error)
 		return nil, err
 	}
 	cpuAfter, walAfter, err := j.db.spent(ctx)
-	rows := float64(j.rows)
-	return result{
-		speed: rows / elapsed.Seconds(), memory: float64(peak) / (1 << 20), cpu: used.Seconds() * 1e6 / rows,
+	rows, elapsed := float64(j.rows), ended.Sub(began).Seconds()
+	r = result{
+		speed: rows / elapsed, duration: elapsed, memory: megabytes(seen.peak), cpu: used.Seconds() * 1e6 / rows,
 		serverCPU: (cpuAfter - cpuBefore).Seconds() * 1e6 / rows, wal: float64(walAfter-walBefore) / rows,
 		brokerCPU: (brokerAfter - brokerBefore).Seconds() * 1e6 / rows,
-	}, err
+		totalCPU:  (used + cpuAfter - cpuBefore).Seconds(),
+	}
+	if seen.firstCount > 0 && seen.firstCount < j.rows {
+		r[steady] = float64(j.rows-seen.firstCount) / ended.Sub(seen.firstAt).Seconds()
+	}
+	return r, err
 }
 
-// awaitEnd waits until a contender has ended or all records have arrived, and returns its peak memory.
-func (c contender) awaitEnd(ctx context.Context, p *procs.Proc, topics *kadm.Client, j job) (peak int64, err error) {
-	began := time.Now()
+func megabytes(bytes int64) float64 { return float64(bytes) / (1 << 20) }
+
+// withOutput adds a program's last lines to an error.
+func withOutput(err error, p *procs.Proc) error {
+	return fmt.Errorf("%w; last output:\n%s", err, p.Tail(20))
+}
+
+// observation is what awaitEnd saw of a contender.
+type observation struct {
+	peak       int64     // resident memory in bytes
+	firstAt    time.Time // when records were first seen in Kafka
+	firstCount int       // how many there were then
+}
+
+// awaitEnd waits until all records have arrived, or until a contender that sends none has exited.
+func (c contender) awaitEnd(ctx context.Context, p *procs.Proc, topics *kadm.Client, j job) (seen observation, err error) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		exited := false
 		select {
 		case <-timer.C:
 		case <-p.Done():
 			if code, err := p.Wait(ctx); err != nil || code != 0 || !c.ends {
-				return peak, errors.Join(err, fmt.Errorf("it has ended with exit code %d", code))
+				return seen, errors.Join(err, fmt.Errorf("exited with code %d", code))
 			}
-			return peak, nil
+			exited = true
 		case <-ctx.Done():
-			return peak, context.Cause(ctx)
+			return seen, context.Cause(ctx)
 		}
 		if now, err := p.PeakRSS(); err == nil { // an error means that it has just ended
-			peak = now
+			seen.peak = now
 		}
-		if c.ends {
+		if c.silent {
+			if exited {
+				return seen, nil
+			}
 			timer.Reset(shortestLook)
 			continue
 		}
 		arrived, err := count(ctx, topics, j.topics)
-		if err != nil || arrived >= j.rows {
-			return peak, err
+		if err == nil && c.transactional && arrived >= j.rows {
+			arrived, err = countCommitted(ctx, topics, j.topics)
 		}
-		timer.Reset(nextLook(arrived, j.rows, time.Since(began)))
+		if err != nil || arrived >= j.rows {
+			return seen, err
+		}
+		if exited {
+			return seen, fmt.Errorf("exited after %d of %d records", arrived, j.rows)
+		}
+		if seen.firstCount == 0 {
+			seen.firstAt, seen.firstCount = time.Now(), arrived
+		}
+		timer.Reset(nextLook(arrived-seen.firstCount, j.rows-seen.firstCount, time.Since(seen.firstAt)))
 	}
+}
+
+// countCommitted counts the records in partitions without an open transaction. It uses the producer's sequence numbers,
+// because offsets also count transaction markers.
+func countCommitted(ctx context.Context, topics *kadm.Client, names []string) (n int, err error) {
+	set := kadm.TopicsSet{}
+	for _, name := range names {
+		set.Add(name)
+	}
+	described, err := topics.DescribeProducers(ctx, set)
+	described.EachProducer(func(p kadm.DescribedProducer) {
+		if p.CurrentTxnStartOffset < 0 {
+			n += int(p.LastSequence) + 1
+		}
+	})
+	return n, err
 }
 
 // count is how many acknowledged records there are.

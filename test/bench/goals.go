@@ -1,56 +1,114 @@
 package main
 
 import (
-	"maps"
+	"fmt"
 	"math"
-	"slices"
+	"strings"
 )
 
-// goal is what the project wants to reach. Goals are shown, never asserted: a number of a busy machine proves nothing.
+// goal is a target of the project. Goals are printed to the terminal, and neither published nor asserted: a figure from a
+// busy machine proves nothing.
 type goal struct {
 	what    string
-	atLeast bool // limit is the least; otherwise the most
+	atLeast bool // limit is a minimum; otherwise a maximum
 	limit   float64
-	got     float64
-	unit    string
+	ratio   bool
+	got     func(*board) spread
 }
 
-func (g goal) met() bool { return g.atLeast && g.got >= g.limit || !g.atLeast && g.got <= g.limit }
-
-// drainGoals are those of a backlog. For memory the worst round counts, otherwise the median.
-func drainGoals(b *board, s shape) []goal {
-	all := []goal{{what: "peak memory", limit: 64, got: sum(b.values(b.names[0], memory)).max, unit: " MB"}}
-	for _, rival := range slices.Sorted(maps.Keys(s.goals)) {
-		all = append(all, goal{what: "rows/s to " + rival, atLeast: true, limit: s.goals[rival], got: sum(b.ratios(rival, speed)).median, unit: "×"})
-	}
-	return all
-}
-
-// liveGoals are those of a relay that runs.
-func liveGoals(b *board) []goal {
-	return []goal{
-		{what: "p50 to " + nameBoth, limit: 1.2, got: sum(b.ratios(nameBoth, median)).median, unit: "×"},
-		{what: "p99 to " + nameBoth, limit: 2, got: sum(b.ratios(nameBoth, tail)).median, unit: "×"},
-		{what: "start to first record", limit: 0.3, got: sum(b.values(nameRelay, first)).median, unit: " s"},
-		{what: "recovery after kill -9", limit: 0.5, got: sum(b.values(nameRelay, recovery)).median, unit: " s"},
+// relative is the ratio of two contenders' values.
+func relative(name, to string, m metric, limit float64) goal {
+	return goal{
+		what:  fmt.Sprintf("%s: %s ÷ %s", formats[m].heading, name, to),
+		limit: limit,
+		ratio: true,
+		got:   func(b *board) spread { return sum(ratios(b.values(name, m), b.values(to, m))) },
 	}
 }
 
-// goalLines are the lines of a table. Goals about which this run says nothing are left out.
-func goalLines(title string, goals []goal) [][]string {
+// faster wants a contender's throughput to be at least a multiple of another's.
+func faster(name, than string, limit float64) goal {
+	g := relative(name, than, speed, limit)
+	g.atLeast = true
+	return g
+}
+
+func atMost(name string, m metric, limit float64) goal {
+	return goal{what: formats[m].heading + ": " + name, limit: limit, got: func(b *board) spread {
+		if formats[m].peak {
+			return only(b.figure(name, m))
+		}
+		return sum(b.values(name, m))
+	}}
+}
+
+var (
+	// memoryGoal covers the relay with all of its options.
+	memoryGoal = goal{what: formats[memory].heading, limit: 64, got: func(b *board) spread {
+		var peaks []float64
+		for _, name := range b.Names {
+			if strings.HasPrefix(name, nameRelay) {
+				peaks = append(peaks, b.figure(name, memory))
+			}
+		}
+		return only(sum(peaks).max)
+	}}
+	gapGoal = goal{what: "CPU for ten times the gaps", limit: 15, ratio: true, got: func(b *board) spread {
+		return sum(ratios(b.values(b.Names[1], totalCPU), b.values(b.Names[0], totalCPU)))
+	}}
+	verifyGoal = goal{what: "Rows/s: verified ÷ sent", atLeast: true, limit: 1, ratio: true, got: func(b *board) spread {
+		return sum(ratios(b.values(nameRelay, verifySpeed), b.values(nameRelay, speed)))
+	}}
+	liveGoals = []goal{
+		relative(nameRelay, nameBoth, median, 1.2),
+		relative(nameRelay, nameBoth, tail, 2),
+		atMost(nameRelay, first, 0.3),
+		atMost(nameRelay, recovery, 0.5),
+	}
+)
+
+func (g goal) met(value float64) bool {
+	if g.atLeast {
+		return value >= g.limit
+	}
+	return value <= g.limit
+}
+
+// verdict judges the median. A ratio whose range includes the limit is inconclusive.
+func (g goal) verdict(s spread) string {
+	switch {
+	case g.met(s.median):
+		return "yes"
+	case g.ratio && (g.met(s.min) || g.met(s.max)):
+		return "within spread"
+	}
+	return "NO"
+}
+
+// goalLines are the lines of a table. Goals that this run did not measure are left out.
+func goalLines(b *board) [][]string {
 	var lines [][]string
-	for _, g := range goals {
-		if math.IsNaN(g.got) {
+	for _, g := range b.goals {
+		got := g.got(b)
+		if math.IsNaN(got.median) {
 			continue
 		}
-		bound, met := "≤ ", "yes"
+		bound, print := "≤ ", significant
 		if g.atLeast {
 			bound = "≥ "
 		}
-		if !g.met() {
-			met = "**no**"
+		if g.ratio {
+			print = times
 		}
-		lines = append(lines, []string{title, g.what, bound + significant(g.limit) + g.unit, significant(g.got) + g.unit, met})
+		lines = append(lines, []string{b.Title, g.what, bound + print(g.limit), cell(print, got), g.verdict(got)})
 	}
 	return lines
+}
+
+func goalTable(boards []*board) string {
+	var lines [][]string
+	for _, b := range boards {
+		lines = append(lines, goalLines(b)...)
+	}
+	return table([]string{"Workload", "Goal", "Limit", "Measured", "Met"}, lines)
 }

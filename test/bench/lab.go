@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,9 +15,11 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/certs"
 	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // lab is the servers and programs around the contenders. One goroutine owns it.
@@ -30,13 +33,20 @@ type lab struct {
 	self     string // this program, which is some of the contenders too
 	receive  string // path of pg_recvlogical; empty when these PostgreSQL programs lack it
 	jobs     int    // made so far
+	jars     string // Kafka's
+	warm     bool   // the broker has received a backlog
+
+	// Proxies that add latency. A run sets their delay before it starts.
+	brokerProxy, databaseProxy *faultproxy.Proxy
 }
 
 // newLab builds the programs and starts the servers. The caller must call close, also after an error.
 func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 	l := &lab{options: o, log: log, schemas: srfake.New()}
-	forgetEnvironment()
-	var err error
+	err := forgetEnvironment()
+	if err != nil {
+		return l, err
+	}
 	if l.dir, err = os.MkdirTemp("", "outbox-bench-"); err != nil {
 		return l, err
 	}
@@ -49,7 +59,12 @@ func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 			return l, err
 		}
 	}
-	if l.Debezium {
+	if version := release.Version(l.baseline); slices.Contains(release.All, version) {
+		if l.baseline, err = release.BuildRelay(ctx, version); err != nil {
+			return l, err
+		}
+	}
+	if l.debezium {
 		if _, err := debezium.Fetch(ctx); err != nil {
 			return l, err
 		}
@@ -60,10 +75,36 @@ func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 	if path := filepath.Join(l.postgres.Binaries().Dir, nameReceive); exists(path) {
 		l.receive = path
 	} else {
-		l.say("%s is left out: these PostgreSQL programs lack it; Debian's package postgresql has it", nameReceive)
+		l.say("skipping %s: this PostgreSQL installation lacks it; install Debian's postgresql package", nameReceive)
 	}
-	l.kafka, err = kafkaserver.Start(ctx, kafkaserver.Config{HeapMB: 1024, JVMFlags: l.brokerFlags})
-	return l, err
+	if l.databaseProxy, err = faultproxy.ListenWide(l.postgresAddr()); err != nil {
+		return l, err
+	}
+	return l, l.startKafka(ctx)
+}
+
+func (l *lab) postgresAddr() string { return fmt.Sprintf("127.0.0.1:%d", l.postgres.Port()) }
+
+// startKafka starts a broker with a second listener, whose clients connect through brokerProxy.
+func (l *lab) startKafka(ctx context.Context) (err error) {
+	const proxied = "PROXIED"
+	if l.jars, err = kafkaserver.Fetch(ctx); err != nil {
+		return err
+	}
+	if l.brokerProxy, err = faultproxy.ListenWide(""); err != nil {
+		return err
+	}
+	l.kafka, err = kafkaserver.Start(ctx, kafkaserver.Config{
+		HeapMB:    1024,
+		JVMFlags:  l.brokerFlags,
+		Listeners: map[string]kafkaserver.Listener{proxied: {Proxies: []string{l.brokerProxy.Addr()}}},
+		// The files of a deleted topic must be gone before the kernel writes them out during a later run.
+		Settings: map[string]string{"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0"},
+	})
+	if err == nil {
+		l.brokerProxy.Forward(l.kafka.ListenerAddrs(proxied)[0])
+	}
+	return err
 }
 
 // startPostgres starts a server whose housekeeping stays out of the measurements, with a slot for each run.
@@ -83,13 +124,16 @@ func startPostgres(ctx context.Context) (*pgserver.Server, error) {
 }
 
 // forgetEnvironment drops what the user may have set for servers and relays of his own; it would reach the ones here.
-func forgetEnvironment() {
+func forgetEnvironment() error {
 	for _, e := range os.Environ() {
 		name, _, _ := strings.Cut(e, "=")
 		if strings.HasPrefix(name, "PG") || strings.HasPrefix(name, "OUTBOX_RELAY_") {
-			os.Unsetenv(name)
+			if err := os.Unsetenv(name); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }
 
 func exists(path string) bool {
@@ -101,6 +145,11 @@ func exists(path string) bool {
 func (l *lab) close() error {
 	var errs []error
 	l.schemas.Close()
+	for _, proxy := range []*faultproxy.Proxy{l.brokerProxy, l.databaseProxy} {
+		if proxy != nil {
+			errs = append(errs, proxy.Close())
+		}
+	}
 	if l.kafka != nil {
 		errs = append(errs, l.kafka.Close())
 	}
@@ -113,46 +162,6 @@ func (l *lab) close() error {
 // say tells the progress.
 func (l *lab) say(format string, args ...any) {
 	fmt.Fprintf(l.log, "%s  %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
-}
-
-// newJob makes slot, topics and folder for one run. The caller must call remove.
-func (l *lab) newJob(ctx context.Context, db *database, s shape) (job, error) {
-	l.jobs++
-	j := job{
-		db: db, dsn: l.postgres.DSN(db.name), slot: fmt.Sprintf("job_%d", l.jobs), prefix: fmt.Sprintf("job-%d.", l.jobs),
-		rows: s.rows, payload: max(s.payload, 300), dir: filepath.Join(l.dir, fmt.Sprintf("job-%d", l.jobs)),
-	}
-	if s.tls {
-		j.dsn = strings.Replace(j.dsn, "sslmode=disable", "sslmode=require", 1)
-	}
-	if s.socket {
-		j.dsn = fmt.Sprintf("host=%s port=%d dbname=%s user=postgres", l.postgres.SocketDir(), l.postgres.Port(), db.name)
-	}
-	if err := os.Mkdir(j.dir, 0o755); err != nil {
-		return j, err
-	}
-	partitions := int32(16)
-	if s.thin {
-		partitions = 1
-	}
-	for _, kind := range s.kinds() {
-		if err := l.kafka.CreateTopic(ctx, j.prefix+kind, partitions, 1, nil); err != nil {
-			return j, err
-		}
-		j.topics = append(j.topics, j.prefix+kind)
-	}
-	return j, db.createSlot(ctx, j.slot)
-}
-
-// remove deletes what newJob has made, also when the run was cut short. The slot goes with the database.
-func (j job) remove() error {
-	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
-	defer cancel()
-	errs := []error{os.RemoveAll(j.dir)}
-	for _, topic := range j.topics {
-		errs = append(errs, j.db.lab.kafka.DeleteTopic(ctx, topic))
-	}
-	return errors.Join(errs...)
 }
 
 // cleanupTimeout is for what is done after a run; it takes milliseconds, or seconds with many topics.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -11,30 +10,32 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-// flow measures relays while rows are written at a rate per second: their start, their delay, and how soon they are
+// flow measures relays while rows are written at a rate per second: their startup, their latency, and how soon they are
 // back after a kill -9.
-func (l *lab) flow(ctx context.Context, rate int) (*board, error) {
-	title := thousands(float64(rate)) + " rows/s"
-	return l.compare(ctx, title, l.live(), func(ctx context.Context, c contender) (r result, err error) {
-		db, err := l.newDatabase(ctx, "live", c.polls)
-		defer func() { err = errors.Join(err, db.drop()) }()
+func (l *lab) flow(ctx context.Context, rate int, contenders []contender) (*board, error) {
+	plan := trial{contenders: contenders, rounds: l.rounds}
+	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
+		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) { return r.measure(ctx, r.begin, r.run, r.crash) })
+	})
+}
+
+// withTraffic calls do with a new database, topic and consumer.
+func (l *lab) withTraffic(ctx context.Context, c contender, rate int, do func(*liveRun) (result, error)) (r result, err error) {
+	db, err := l.newDatabase(ctx, "live", c.needs)
+	defer func() { err = errors.Join(err, db.drop()) }()
+	if err != nil {
+		return nil, err
+	}
+	return l.withJob(ctx, db, shape{}, c, func(j job) (result, error) {
+		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], rate*(l.seconds+30))
 		if err != nil {
 			return nil, err
 		}
-		j, err := l.newJob(ctx, db, shape{})
-		defer func() { err = errors.Join(err, j.remove()) }()
-		if err != nil {
-			return nil, err
-		}
-		run := &liveRun{contender: c, job: j, rate: rate, seconds: l.seconds}
-		if run.traffic, err = newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], rate*(l.seconds+30)); err != nil {
-			return nil, err
-		}
-		defer run.close()
+		defer t.close()
 		if err := l.settle(ctx); err != nil {
 			return nil, err
 		}
-		return run.measure(ctx)
+		return do(&liveRun{traffic: t, contender: c, job: j, rate: rate, seconds: l.seconds})
 	})
 }
 
@@ -48,22 +49,30 @@ type liveRun struct {
 	proc      *procs.Proc
 }
 
-func (r *liveRun) measure(ctx context.Context) (result, error) {
+// measure runs steps that each add to the result.
+func (r *liveRun) measure(ctx context.Context, steps ...func(context.Context, result) error) (found result, err error) {
 	defer func() {
 		if r.proc != nil {
-			r.proc.Close()
+			err = errors.Join(err, r.proc.Close())
 		}
 	}()
-	found := result{}
-	for _, step := range []func(context.Context, result) error{r.begin, r.run, r.crash} {
+	found = result{}
+	for _, step := range steps {
 		if err := step(ctx, found); err != nil {
 			if r.proc != nil {
-				err = fmt.Errorf("%w; its last lines:\n%s", err, r.proc.Tail(20))
+				err = withOutput(err, r.proc)
 			}
 			return nil, err
 		}
 	}
 	return found, nil
+}
+
+func (r *liveRun) start(ctx context.Context) (err error) {
+	if r.proc, err = r.contender.start(ctx, r.job); err == nil {
+		r.exited = r.proc.Done()
+	}
+	return err
 }
 
 // begin starts the contender, for which one row waits.
@@ -72,7 +81,7 @@ func (r *liveRun) begin(ctx context.Context, found result) (err error) {
 		return err
 	}
 	started := r.now()
-	if r.proc, err = r.contender.start(ctx, r.job); err != nil {
+	if err := r.start(ctx); err != nil {
 		return err
 	}
 	err = r.awaitAll(ctx)
@@ -102,33 +111,38 @@ func (r *liveRun) run(ctx context.Context, found result) error {
 
 // crash kills the contender and starts it again at once. It measures from the kill to the arrival of the first row that
 // was committed after it. All rows must arrive in the end.
-func (r *liveRun) crash(ctx context.Context, found result) (err error) {
+func (r *liveRun) crash(ctx context.Context, found result) error {
+	return r.whileWriting(ctx, func() error {
+		begun := r.now()
+		if err := r.await(ctx, func() bool { return r.firstSentAfter(begun) > 0 }); err != nil {
+			return err
+		}
+		killed := r.now()
+		if err := r.proc.Close(); err != nil {
+			return err
+		}
+		if err := r.start(ctx); err != nil {
+			return err
+		}
+		if err := r.await(ctx, func() bool { return r.firstSentAfter(killed) > 0 }); err != nil {
+			return err
+		}
+		found[recovery] = seconds(r.firstSentAfter(killed) - killed)
+		return nil
+	})
+}
+
+// whileWriting writes rows until do returns, and then waits for all of them.
+func (r *liveRun) whileWriting(ctx context.Context, do func() error) error {
 	writing, stop := context.WithCancel(ctx)
 	var writer errgroup.Group
 	writer.Go(func() error { return r.write(writing, r.rate, len(r.rows)) })
-	defer func() {
-		stop()
-		err = errors.Join(err, writer.Wait())
-		if err == nil {
-			err = r.awaitAll(ctx)
-		}
-	}()
-	begun := r.now()
-	if err := r.await(ctx, func() bool { return r.firstSentAfter(begun) > 0 }); err != nil {
+	err := do()
+	stop()
+	if err := errors.Join(err, writer.Wait()); err != nil {
 		return err
 	}
-	killed := r.now()
-	if err := r.proc.Close(); err != nil {
-		return err
-	}
-	if r.proc, err = r.contender.start(ctx, r.job); err != nil {
-		return err
-	}
-	if err := r.await(ctx, func() bool { return r.firstSentAfter(killed) > 0 }); err != nil {
-		return err
-	}
-	found[recovery] = seconds(r.firstSentAfter(killed) - killed)
-	return nil
+	return r.awaitAll(ctx)
 }
 
 func seconds(nanoseconds int64) float64 { return time.Duration(nanoseconds).Seconds() }

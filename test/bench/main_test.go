@@ -3,8 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
+	"maps"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // TestMain makes the test program one of the contenders when a benchmark in it starts it as such.
@@ -27,7 +31,7 @@ func TestMain(m *testing.M) {
 
 func TestCommandLineErrors(t *testing.T) {
 	t.Parallel()
-	for _, args := range [][]string{{"-nonsense"}, {"extra"}, {"-parts", "lunch"}, {"-shapes", "("}, {"-rows", "-1"}} {
+	for _, args := range [][]string{{"-nonsense"}, {"extra"}, {"-parts", "lunch"}, {"-shapes", "("}, {"-rows", "-1"}, {"-shapes", "lunch"}} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), args, &stdout, &stderr); code != 2 || stdout.Len() > 0 || stderr.Len() == 0 {
 			t.Errorf("%q: exit code %d, stdout %q, stderr %q; want 2 and a reason", args, code, &stdout, &stderr)
@@ -35,22 +39,114 @@ func TestCommandLineErrors(t *testing.T) {
 	}
 }
 
+func TestSelectorRepeatsOneWorkload(t *testing.T) {
+	t.Parallel()
+	for _, c := range catalog() {
+		args, err := exec.Command("sh", "-c", `printf '%s\n' `+c.selector()).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		o, err := parse(append(strings.Split(strings.TrimSpace(string(args)), "\n"), "-full"), io.Discard)
+		if err != nil {
+			t.Fatalf("%s: %v", c.selector(), err)
+		}
+		if got := o.selected(); len(got) != 1 || got[0].title != c.title {
+			t.Errorf("%s selects %d workloads, want only %q", c.selector(), len(got), c.title)
+		}
+	}
+}
+
 func TestGoals(t *testing.T) {
 	t.Parallel()
-	b := &board{names: []string{nameRelay, nameReceive, nameReader, nameProducer}, runs: map[string][]result{
+	b := &board{Title: "x", Names: []string{nameRelay, nameReceive, nameBoth, nameBaseline}, Runs: map[string][]result{
 		nameRelay:    {{speed: 80, memory: 40}, {speed: 90, memory: 65}, nil},
-		nameReceive:  {{speed: 40}, {speed: 45}, {speed: 1}},
-		nameReader:   {{speed: 100}, {speed: 200}, {speed: 1}},
-		nameProducer: {{speed: 200}, {speed: 100}, {speed: 1}},
+		nameReceive:  {{speed: 40, memory: 500}, nil, nil},
+		nameBoth:     {{speed: 100}, {speed: 100}, {speed: 1}},
+		nameBaseline: {{speed: 100}, {speed: 90}, {speed: 1}},
 	}}
-	want := [][]string{
-		{"x", "peak memory", "≤ 64.0 MB", "65.0 MB", "**no**"}, // the worst round counts
-		{"x", "rows/s to " + nameReceive, "≥ 1.80×", "2.00×", "yes"},
-		{"x", "rows/s to " + nameSlower, "≥ 0.900×", "0.850×", "**no**"},
+	b.goals = []goal{
+		memoryGoal, faster(nameRelay, nameReceive, 1.8), faster(nameRelay, nameBoth, 1), faster(nameRelay, nameBaseline, 1), faster(nameRelay, nameTuned, 3),
 	}
-	wanted := shape{goals: map[string]float64{nameReceive: 1.8, nameSlower: 0.9, nameTuned: 3}}
-	if diff := cmp.Diff(want, goalLines("x", drainGoals(b, wanted))); diff != "" {
+	want := [][]string{
+		{"x", "Peak memory, MB", "≤ 64.0", "65.0", "NO"}, // the relay's worst round counts
+		{"x", "Rows/s: outbox-relay ÷ pg_recvlogical", "≥ 1.80×", "2.00×", "yes"},
+		{"x", "Rows/s: outbox-relay ÷ bare reader and producer", "≥ 1.00×", "0.85× (0.80×–0.90×)", "NO"},
+		{"x", "Rows/s: outbox-relay ÷ baseline", "≥ 1.00×", "0.90× (0.80×–1.00×)", "within spread"},
+	}
+	if diff := cmp.Diff(want, goalLines(b)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestFailedRunKeepsTheOthers(t *testing.T) {
+	t.Parallel()
+	l := &lab{options: options{referenceRounds: 1}, log: io.Discard}
+	plan := trial{rounds: 3, timeout: time.Millisecond, contenders: []contender{{name: "good"}, {name: "hangs"}, {name: "reference", reference: true}}}
+	calls := map[string]int{}
+	b, err := l.compare(t.Context(), plan, func(ctx context.Context, c contender) (result, error) {
+		if calls[c.name]++; c.name == "hangs" {
+			<-ctx.Done()
+			return nil, context.Cause(ctx)
+		}
+		return result{speed: 1}, nil
+	})
+	if err == nil || !strings.Contains(err.Error(), "hangs: timed out") {
+		t.Errorf("error %v, want a timeout of the hanging contender", err)
+	}
+	if diff := cmp.Diff(map[string]int{"good": 3, "hangs": 1, "reference": 1}, calls); diff != "" {
+		t.Errorf("runs (-want +got):\n%s", diff)
+	}
+	if b.completed("good") != 3 || b.completed("hangs") != 0 {
+		t.Errorf("results: %v", b.Runs)
+	}
+}
+
+// emptyRoot returns a directory to publish into.
+func emptyRoot(t *testing.T) string {
+	t.Helper()
+	root := t.TempDir()
+	for _, file := range []string{resultsFile, pageFile} {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
+}
+
+func read(t *testing.T, root, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestPublishReplacesOnlyWhatWasMeasured(t *testing.T) {
+	t.Parallel()
+	measured := func(c comparison, command string, rate float64) *board {
+		return &board{
+			Section: c.section, Title: c.title, Facts: facts{Command: command}, Names: []string{nameRelay, nameBaseline}, goals: c.goals,
+			Runs: map[string][]result{nameRelay: {{speed: rate}}, nameBaseline: {{speed: 999}}},
+		}
+	}
+	root, all := emptyRoot(t), catalog()
+	if err := publish(root, measured(all[0], "first command", 111), measured(all[1], "first command", 222)); err != nil {
+		t.Fatal(err)
+	}
+	if err := publish(root, measured(all[1], "second command", 333)); err != nil {
+		t.Fatal(err)
+	}
+	page := read(t, root, pageFile)
+	for _, want := range []string{"111", "333", "first command", "second command", "Measured separately (" + all[1].title + ")"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+	for _, file := range []string{pageFile, chartFile, resultsFile} {
+		if found := regexp.MustCompile(`(?i)[ >]222\b|[ >]999\b|baseline|goal`).FindString(read(t, root, file)); found != "" {
+			t.Errorf("%s contains %q", file, found)
+		}
 	}
 }
 
@@ -61,45 +157,48 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("%v is printed as %s, want %s", value, got, want)
 		}
 	}
+	if got := rounded(54_361); got != "54,400" {
+		t.Errorf("got %s", got)
+	}
 	if got := cell(thousands, sum([]float64{3, math.NaN(), 1})); got != "2 (1–3)" {
 		t.Errorf("got %s", got)
 	}
 }
 
-// TestEverything runs all parts, with hardly any rows and without Debezium, against real servers. What is measured is
-// of no interest, that it can be is.
-func TestEverything(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts servers")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
-	defer cancel()
+// TestEverySection runs one workload of each section against real servers, with hardly any rows and without Debezium.
+// It checks that they can be measured, not the figures.
+func TestEverySection(t *testing.T) {
+	need.FullSuite(t, "PostgreSQL and Kafka")
 	var stdout, stderr bytes.Buffer
-	o, err := parse([]string{"-debezium=false", "-rows=300", "-rounds=1", "-seconds=1", "-shapes", "^1 row|100 kB|old|Avro", "-write"}, &stderr)
+	o, err := parse([]string{
+		"-debezium=false", "-rows=300", "-rounds=1", "-seconds=1", "-time.limit=10m", "-write",
+		"-shapes", "^1 row per transaction$|beside|gaps|options|distant broker|database, polling|^500|slot lost|verify",
+	}, &stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.docs, o.rates, o.brokerFlags = t.TempDir(), []int{500}, nil
-	if err := measure(ctx, o, &stdout, &stderr); err != nil {
+	o.root, o.brokerFlags, o.outage = emptyRoot(t), nil, 0
+	if err := measure(t.Context(), o, &stdout, &stderr); err != nil {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
-	for _, want := range []string{
-		`\| 1 row per transaction, 300 B, Unix socket +\| outbox-relay +\| [\d,]+ +\|`, `\| 10 rows per transaction, 100 kB +\| outbox-relay`,
-		`\| 1 row per transaction, 300 B, TLS +\| outbox-relay`,
-		`\| row leases +\| \d`, `\| outbox-relay, Avro +\| \d`, `\| 500 rows/s +\| outbox-relay +\| \d`, `\| 500 rows/s +\| recovery after kill -9`,
-	} {
-		if !regexp.MustCompile(want).Match(stdout.Bytes()) {
-			t.Errorf("the report lacks %q", want)
+	boards, err := loadResults(o.root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unmeasured := maps.Clone(columns)
+	page := read(t, o.root, pageFile)
+	for _, b := range boards {
+		delete(unmeasured, b.Section)
+		for _, name := range b.Names {
+			if b.completed(name) != 1 || !strings.Contains(page, "| "+name+" ") {
+				t.Errorf("%s: %s has no published result", b.Title, name)
+			}
 		}
 	}
-	if t.Failed() || strings.Contains(stdout.String(), "–") && !strings.Contains(stdout.String(), "(") {
-		t.Log(stdout.String())
+	if len(unmeasured) > 0 {
+		t.Errorf("sections without results: %v", unmeasured)
 	}
-	page, err := os.ReadFile(filepath.Join(o.docs, "benchmark-results.md"))
-	if err != nil || !bytes.Equal(page, stdout.Bytes()) {
-		t.Errorf("benchmark-results.md is not what was printed (%v)", err)
-	}
-	if chart, err := os.ReadFile(filepath.Join(o.docs, "benchmarks.svg")); err != nil || !bytes.Contains(chart, []byte("</svg>")) {
-		t.Errorf("benchmarks.svg is not there (%v)", err)
+	if !strings.Contains(stdout.String(), "## Goals") || strings.Contains(page, "Goals") {
+		t.Error("the goals belong on the terminal, and only there")
 	}
 }

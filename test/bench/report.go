@@ -5,8 +5,7 @@ import (
 	"embed"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -16,70 +15,85 @@ import (
 //go:embed *.tmpl
 var texts embed.FS
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"thousands": thousands}).ParseFS(texts, "*.tmpl"))
+const (
+	pageTemplate  = "report.md.tmpl"
+	chartTemplate = "chart.svg.tmpl"
+)
 
-// report is all that was measured, and what the templates show.
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"rounded": rounded, "join": strings.Join}).ParseFS(texts, "*.tmpl"))
+
+// report is what the templates show.
 type report struct {
-	options
-	Facts  facts
-	Drains []*board
-	Lives  []*board
-	Goals  [][]string // lines of a table
+	Boards    []*board
+	Published bool // as a page of the docs, not on a terminal
 }
 
-// write writes the page and its chart into a folder.
-func (r *report) write(dir string) error {
-	for template, file := range map[string]string{"report.md.tmpl": "benchmark-results.md", "chart.svg.tmpl": "benchmarks.svg"} {
-		text, err := r.text(template)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(dir, file), text, 0o644); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (r *report) text(name string) ([]byte, error) {
+func (r report) text(name string) ([]byte, error) {
 	var b bytes.Buffer
 	if err := templates.ExecuteTemplate(&b, name, r); err != nil {
-		return nil, fmt.Errorf("write the report: %w", err)
+		return nil, fmt.Errorf("render the report: %w", err)
 	}
 	return b.Bytes(), nil
 }
 
-func (r *report) DrainTable() string {
-	return compared(r.Drains, speed, cpu, serverCPU, brokerCPU, wal, memory)
+// invocation is one execution of the benchmark, and the workloads whose figures come from it.
+type invocation struct {
+	facts
+	Workloads []string
 }
 
-func (r *report) LiveTable() string {
-	return compared(r.Lives, median, tail, share, first, recovery)
+// Invocations returns where the figures come from, the largest part first.
+func (r report) Invocations() []invocation {
+	var all []invocation
+	for _, b := range r.Boards {
+		i := slices.IndexFunc(all, func(in invocation) bool { return in.facts == b.Facts })
+		if i < 0 {
+			i, all = len(all), append(all, invocation{facts: b.Facts})
+		}
+		all[i].Workloads = append(all[i].Workloads, b.Title)
+	}
+	slices.SortStableFunc(all, func(a, b invocation) int { return len(b.Workloads) - len(a.Workloads) })
+	return all
 }
 
-func (r *report) GoalTable() string {
-	return table([]string{"", "goal", "limit", "measured", "met"}, r.Goals)
-}
-
-// compared has a line for each contender of each board. Its last column compares the board's relay with it.
-func compared(boards []*board, metrics ...*metric) string {
-	head := []string{"", ""}
-	for _, m := range metrics {
-		head = append(head, m.name)
+// Table returns the table of a section, or "" if it has no results. The first metric is shown with its range and, where
+// programs are compared, relative to the first program.
+func (r report) Table(s section) (string, error) {
+	metrics, ok := columns[s]
+	if !ok {
+		return "", fmt.Errorf("unknown section %q", s)
+	}
+	boards := slices.DeleteFunc(slices.Clone(r.Boards), func(b *board) bool { return b.Section != s })
+	if len(boards) == 0 {
+		return "", nil
+	}
+	compared := slices.ContainsFunc(boards, func(b *board) bool { return len(b.Names) > 1 })
+	main := metrics[0]
+	head := []string{"Workload", "Program", "Runs", formats[main].heading}
+	if compared {
+		head = append(head, "Relative")
+	}
+	for _, m := range metrics[1:] {
+		head = append(head, formats[m].heading)
 	}
 	var lines [][]string
 	for _, b := range boards {
-		title := b.title
-		for _, name := range b.names {
-			line := []string{title, name}
-			for _, m := range metrics {
-				line = append(line, cell(m.print, sum(b.values(name, m))))
+		title := b.Title
+		if b.Rows > 0 {
+			title += " (" + thousands(float64(b.Rows)) + " rows)"
+		}
+		for _, name := range b.Names {
+			line := []string{title, name, strconv.Itoa(b.completed(name)), cell(formats[main].print, sum(b.values(name, main)))}
+			if compared {
+				line = append(line, cell(times, only(sum(b.values(name, main)).median/sum(b.values(b.Names[0], main)).median)))
 			}
-			lines = append(lines, append(line, cell(times, sum(b.ratios(name, metrics[0])))))
-			title = ""
+			for _, m := range metrics[1:] {
+				line = append(line, cell(formats[m].print, only(b.figure(name, m))))
+			}
+			lines, title = append(lines, line), ""
 		}
 	}
-	return table(append(head, "relay ÷ this, "+metrics[0].name), lines)
+	return strings.TrimSuffix(table(head, lines), "\n"), nil
 }
 
 // cell is the median, and behind it the range if there is one; a dash for what was not measured.
@@ -107,7 +121,7 @@ func table(head []string, lines [][]string) string {
 	for _, line := range append([][]string{head, rule}, lines...) {
 		fmt.Fprintln(w, "| "+strings.Join(line, "\t| ")+"\t|")
 	}
-	w.Flush()
+	w.Flush() //nolint:errcheck // a strings.Builder does not fail
 	return b.String()
 }
 
@@ -120,7 +134,7 @@ func thousands(v float64) string {
 	return text
 }
 
-func times(v float64) string { return significant(v) + "×" }
+func times(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) + "×" }
 
 // significant prints three significant digits, but no more than three behind the point, and none less before it.
 func significant(v float64) string {
@@ -128,4 +142,10 @@ func significant(v float64) string {
 		return thousands(v)
 	}
 	return strconv.FormatFloat(v, 'f', min(3, 2-int(math.Floor(math.Log10(max(v, 0.001))))), 64)
+}
+
+// rounded prints a large number with three significant digits: 54,300.
+func rounded(v float64) string {
+	unit := math.Pow(10, max(0, math.Floor(math.Log10(max(v, 1)))-2))
+	return thousands(math.Round(v/unit) * unit)
 }

@@ -5,48 +5,103 @@ import (
 	"slices"
 )
 
-// metric is something that is measured, as the head of its column.
-type metric struct {
-	name  string
-	print func(float64) string
-}
+// metric is something that is measured, by its key in the results file.
+type metric string
 
-var (
-	speed     = &metric{"rows/s", thousands}
-	cpu       = &metric{"CPU s per million rows", significant}
-	serverCPU = &metric{"PostgreSQL's", significant}
-	brokerCPU = &metric{"Kafka's", significant}
-	wal       = &metric{"WAL, bytes per row", thousands}
-	memory    = &metric{"peak memory, MB", significant}
+const (
+	speed     metric = "rows_per_s"
+	steady    metric = "steady_rows_per_s"
+	duration  metric = "duration_s"
+	cpu       metric = "cpu_us_per_row"
+	serverCPU metric = "postgres_cpu_us_per_row"
+	brokerCPU metric = "kafka_cpu_us_per_row"
+	totalCPU  metric = "relay_and_postgres_cpu_s"
+	wal       metric = "wal_bytes_per_row"
+	memory    metric = "peak_mb"
 
-	median   = &metric{"p50, ms", significant}
-	tail     = &metric{"p99, ms", significant}
-	share    = &metric{"CPU, % of a core", significant}
-	first    = &metric{"start to first record, s", significant}
-	recovery = &metric{"recovery after kill -9, s", significant}
+	median   metric = "p50_ms"
+	tail     metric = "p99_ms"
+	share    metric = "cpu_percent"
+	first    metric = "startup_s"
+	recovery metric = "restart_s"
+
+	resumed      metric = "first_event_s"
+	streamsAgain metric = "streaming_again_s"
+
+	verifySpeed  metric = "verified_rows_per_s"
+	verifyMemory metric = "verify_peak_mb"
 )
 
-// result is what one run of a contender has shown.
-type result map[*metric]float64
+// format says how a metric is shown.
+type format struct {
+	heading string
+	print   func(float64) string
+	peak    bool // the highest run counts, not the median
+}
 
-// board holds the results of several contenders under the same conditions.
+var formats = map[metric]format{
+	speed:        {heading: "Rows/s", print: rounded},
+	steady:       {heading: "Rows/s after first record", print: rounded},
+	duration:     {heading: "Duration, s", print: significant},
+	cpu:          {heading: "CPU, µs/row", print: significant},
+	serverCPU:    {heading: "PostgreSQL CPU, µs/row", print: significant},
+	brokerCPU:    {heading: "Kafka CPU, µs/row", print: significant},
+	totalCPU:     {heading: "Relay and PostgreSQL CPU, s", print: significant},
+	wal:          {heading: "WAL, B/row", print: thousands},
+	memory:       {heading: "Peak memory, MB", print: significant, peak: true},
+	median:       {heading: "Median, ms", print: significant},
+	tail:         {heading: "p99, ms", print: significant},
+	share:        {heading: "CPU, % of a core", print: significant},
+	first:        {heading: "Startup, s", print: significant},
+	recovery:     {heading: "Restart, s", print: significant},
+	resumed:      {heading: "First new event, s", print: significant},
+	streamsAgain: {heading: "Streaming again, s", print: significant},
+	verifySpeed:  {heading: "Verified rows/s", print: rounded},
+	verifyMemory: {heading: "Peak memory of -verify, MB", print: significant, peak: true},
+}
+
+// result is what one run of a contender has shown.
+type result map[metric]float64
+
+// String is the progress line of a run.
+func (r result) String() string {
+	for _, m := range []metric{resumed, verifySpeed, median, speed} {
+		if value, ok := r[m]; ok {
+			return formats[m].print(value) + " (" + formats[m].heading + ")"
+		}
+	}
+	return "done"
+}
+
+// board holds the results of one comparison.
 type board struct {
-	title string
-	names []string            // of the contenders; the first is the one that it is about
-	runs  map[string][]result // by contender and round; nil for a run that has failed
+	Section section
+	Title   string
+	Rows    int `json:",omitempty"`
+	Facts   facts
+	Names   []string            // of the contenders; the others are shown relative to the first
+	Runs    map[string][]result // by contender and round; nil for a run that failed or was skipped
+
+	goals []goal
+}
+
+// usable reports whether the first contender has a result.
+func (b *board) usable() bool { return b.completed(b.Names[0]) > 0 }
+
+// completed returns a contender's number of results.
+func (b *board) completed(name string) (n int) {
+	for _, r := range b.Runs[name] {
+		if r != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // values are those of a contender by round, NaN where it has none.
-func (b *board) values(name string, m *metric) []float64 {
-	if name == nameSlower {
-		slower, producer := b.values(nameReader, m), b.values(nameProducer, m)
-		for i := range slower {
-			slower[i] = min(slower[i], producer[i])
-		}
-		return slower
-	}
-	all := slices.Repeat([]float64{math.NaN()}, len(b.runs[b.names[0]]))
-	for round, r := range b.runs[name] {
+func (b *board) values(name string, m metric) []float64 {
+	all := slices.Repeat([]float64{math.NaN()}, len(b.Runs[b.Names[0]]))
+	for round, r := range b.Runs[name] {
 		if value, ok := r[m]; ok {
 			all[round] = value
 		}
@@ -54,12 +109,21 @@ func (b *board) values(name string, m *metric) []float64 {
 	return all
 }
 
-// ratios compare the first contender with another, round by round. What slowed the machine in one round slowed both,
-// so the ratios vary less than the measurements do.
-func (b *board) ratios(to string, m *metric) []float64 {
-	all := b.values(b.names[0], m)
-	for i, value := range b.values(to, m) {
-		all[i] /= value
+// figure is the one value that stands for a contender's runs.
+func (b *board) figure(name string, m metric) float64 {
+	s := sum(b.values(name, m))
+	if formats[m].peak {
+		return s.max
+	}
+	return s.median
+}
+
+// ratios divides values round by round. What slowed the machine in one round slowed both, so the ratios vary less than
+// the measurements do.
+func ratios(values, by []float64) []float64 {
+	all := slices.Clone(values)
+	for i := range all {
+		all[i] /= by[i]
 	}
 	return all
 }
@@ -67,21 +131,15 @@ func (b *board) ratios(to string, m *metric) []float64 {
 // spread sums up repeated measurements. The median is what counts; the others show how far to trust it.
 type spread struct{ median, min, max float64 }
 
+func only(value float64) spread { return spread{value, value, value} }
+
 // sum sums up values of which some may be NaN. Without any other all is NaN.
 func sum(values []float64) spread {
 	known := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 	if len(known) == 0 {
-		return spread{math.NaN(), math.NaN(), math.NaN()}
+		return only(math.NaN())
 	}
 	slices.Sort(known)
 	n := len(known)
 	return spread{(known[(n-1)/2] + known[n/2]) / 2, known[0], known[n-1]}
-}
-
-// String is the progress of one run.
-func (r result) String() string {
-	if delay, ok := r[median]; ok {
-		return significant(delay) + " " + median.name
-	}
-	return thousands(r[speed]) + " " + speed.name
 }

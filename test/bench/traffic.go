@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -21,9 +22,10 @@ type traffic struct {
 	consumer *kgo.Client
 	epoch    time.Time
 	rows     []row
-	written  int           // the number of the next row; the numbers of one write that was broken off are lost
-	arrivals chan struct{} // has room for one, and one in it when records have arrived
-	consumed chan struct{} // closed at the end
+	written  int             // the number of the next row; the numbers of one write that was broken off are lost
+	arrivals chan struct{}   // has room for one, and one in it when records have arrived
+	consumed chan struct{}   // closed at the end
+	exited   <-chan struct{} // closed when the program that delivers the rows has exited
 }
 
 // row holds nanoseconds since the epoch, 0 for what has not happened.
@@ -33,6 +35,7 @@ type row struct{ sent, arrived atomic.Int64 }
 // than a record's way. The caller must call close.
 func newTraffic(ctx context.Context, dsn string, brokers []string, topic string, rows int) (*traffic, error) {
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxWait(100*time.Millisecond)) // for which partitions that the first request has left out wait, too
 	if err != nil {
 		return nil, err
@@ -86,6 +89,8 @@ func (t *traffic) await(ctx context.Context, done func() bool) error {
 	for !done() {
 		select {
 		case <-t.arrivals:
+		case <-t.exited:
+			return errors.New("exited before all records had arrived")
 		case <-ctx.Done():
 			return fmt.Errorf("wait for records: %w", context.Cause(ctx))
 		}
@@ -138,7 +143,7 @@ func (t *traffic) write(ctx context.Context, rate, rows int) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range connections {
 		group.Go(func() error {
-			conn, err := pgx.Connect(ctx, t.dsn)
+			conn, err := pgx.Connect(context.WithoutCancel(ctx), t.dsn)
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/shell"
+)
+
+// section is one table of the report, by its name in -parts.
+type section string
+
+const (
+	backlogs      section = "drain"
+	polled        section = "polling"
+	gaps          section = "gaps"
+	features      section = "features"
+	brokerDelay   section = "broker-distance"
+	databaseDelay section = "database-distance"
+	latency       section = "latency"
+	slotLoss      section = "slot-loss"
+	verification  section = "verify"
+)
+
+// columns are the metrics of each section's table, the main one first.
+var columns = map[section][]metric{
+	backlogs:      {speed, steady, cpu, serverCPU, brokerCPU, memory},
+	polled:        {speed, cpu, serverCPU, wal, memory},
+	gaps:          {totalCPU, duration, wal, memory},
+	features:      {speed, cpu, serverCPU, brokerCPU, memory},
+	brokerDelay:   {steady, speed, cpu, memory},
+	databaseDelay: {speed, steady, cpu, memory},
+	latency:       {median, tail, share, first, recovery},
+	slotLoss:      {resumed, streamsAgain},
+	verification:  {verifySpeed, speed, verifyMemory},
+}
+
+func sectionList() string {
+	var names []string
+	for _, s := range slices.Sorted(maps.Keys(columns)) {
+		names = append(names, string(s))
+	}
+	return strings.Join(names, ", ")
+}
+
+// size says which runs include a comparison.
+type size int
+
+const (
+	short  size = iota // all
+	normal             // all but -quick
+	long               // only -full
+)
+
+// comparison is one workload. Its title is unique, and identifies its published results.
+type comparison struct {
+	section section
+	size    size
+	title   string
+	run     func(context.Context, *lab) (*board, error)
+	goals   []goal
+}
+
+func (c comparison) measure(ctx context.Context, l *lab) (*board, error) {
+	l.say("%s", c.title)
+	b, err := c.run(ctx, l)
+	if b != nil {
+		b.goals = c.goals
+	}
+	return b, err
+}
+
+// selector returns the flag that selects only this comparison.
+func (c comparison) selector() string {
+	return "-shapes " + shell.Quote("^"+regexp.QuoteMeta(c.title)+"$")
+}
+
+func drained(in section, size size, title string, s shape, goals ...goal) comparison {
+	run := func(ctx context.Context, l *lab) (*board, error) { return l.drain(ctx, s) }
+	return comparison{section: in, size: size, title: title, run: run, goals: append(goals, memoryGoal)}
+}
+
+func streamed(size size, title string, s shape, goals ...goal) comparison {
+	return drained(backlogs, size, title, s, append(goals, faster(nameRelay, nameBoth, 1), faster(nameRelay, nameBaseline, 1))...)
+}
+
+func live(size size, rate int, who func(*lab) []contender, goals ...goal) comparison {
+	run := func(ctx context.Context, l *lab) (*board, error) { return l.flow(ctx, rate, who(l)) }
+	return comparison{section: latency, size: size, title: thousands(float64(rate)) + " events/s", run: run, goals: append(goals, liveGoals...)}
+}
+
+func gapped(size size, n int) comparison {
+	run := func(ctx context.Context, l *lab) (*board, error) { return l.gaps(ctx, n) }
+	title := "up to " + thousands(float64(n)) + " open gaps"
+	return comparison{section: gaps, size: size, title: title, run: run, goals: []goal{gapGoal, memoryGoal}}
+}
+
+func verified(size size, title string, s shape, goals ...goal) comparison {
+	run := func(ctx context.Context, l *lab) (*board, error) { return l.verify(ctx, s, size) }
+	return comparison{section: verification, size: size, title: title, run: run, goals: append(goals, atMost(nameRelay, verifyMemory, 256))}
+}
+
+// catalog lists all comparisons, in the order in which they are measured and shown.
+func catalog() []comparison {
+	pollingGoals := []goal{faster(namePolling, nameLeases, 3), faster(namePolling, nameBaseline, 0.9)}
+	return []comparison{
+		streamed(short, "1 row per transaction",
+			shape{rows: 200_000, perTxn: 1, who: (*lab).everybody}, faster(nameRelay, nameReceive, 1.8)),
+		streamed(normal, "1 row per transaction, Unix socket",
+			shape{rows: 100_000, perTxn: 1, socket: true, who: (*lab).readers}),
+		streamed(normal, "1 row per transaction, TLS",
+			shape{rows: 100_000, perTxn: 1, tls: true, who: (*lab).readers}),
+		streamed(long, "10 rows per transaction",
+			shape{rows: 300_000, perTxn: 10, who: (*lab).usual}),
+		streamed(short, "100 rows per transaction",
+			shape{rows: 300_000, perTxn: 100, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.85)),
+		streamed(normal, "one transaction",
+			shape{rows: 250_000, perTxn: 250_000, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.95)),
+		streamed(normal, "100 rows per transaction, 50 topics",
+			shape{rows: 250_000, perTxn: 100, topics: 50, who: (*lab).usual}),
+		streamed(long, "100 rows per transaction, 1,000 topics of one partition",
+			shape{rows: 500_000, perTxn: 100, topics: 1000, partitions: 1, who: (*lab).relays}),
+		streamed(normal, "100 rows of 3 kB per transaction",
+			shape{rows: 60_000, perTxn: 100, payload: 3_000, who: (*lab).usual}),
+		streamed(normal, "10 rows of 100 kB per transaction",
+			shape{rows: 2_000, perTxn: 10, payload: 100_000, who: (*lab).usual}),
+
+		drained(polled, short, "polling",
+			shape{rows: 400_000, perTxn: 100, who: (*lab).pollers}, pollingGoals...),
+		drained(polled, normal, "polling beside an open transaction",
+			shape{rows: 400_000, perTxn: 100, held: true, who: (*lab).pollers}, pollingGoals...),
+		gapped(normal, 100_000),
+		gapped(long, 1_000_000),
+
+		drained(features, normal, "options, 10 rows per transaction",
+			shape{rows: 300_000, perTxn: 10, close: true, who: (*lab).features},
+			faster(nameRecover, nameRelay, 0.97), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95)),
+
+		drained(brokerDelay, normal, "distant broker",
+			shape{rows: 60_000, perTxn: 100, payload: 3_000, partitions: 6, who: (*lab).distantBroker},
+			faster(delayed(nameRelay, far), nameRelay, 0.7)),
+		drained(databaseDelay, normal, "distant database, replication",
+			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).streaming)}),
+		drained(databaseDelay, normal, "distant database, polling",
+			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).polling)}),
+
+		live(normal, 50, (*lab).live),
+		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15)),
+		live(long, 2000, (*lab).live),
+		live(normal, 5000, (*lab).liveBusy),
+
+		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
+		verified(normal, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
+		verified(long, "verify, large table", shape{rows: 10_000_000, perTxn: 1000, stride: 1}),
+	}
+}
