@@ -31,7 +31,7 @@ func TestHealthcheck(t *testing.T) {
 	}{
 		{"alive, by the environment", "-healthcheck.live", nil, []string{"OUTBOX_RELAY_WEB_LISTEN_ADDRESS=" + address}, 0, "ok", ""},
 		{"alive, by an option", "--healthcheck.live=true", []string{"-web.listen-address", address}, nil, 0, "ok", ""},
-		{"alive, beside mistakes", "-healthcheck.live", []string{"-web.listen-address", address, "-slot.nmae", "x"}, nil, 0, "ok", ""},
+		{"alive, beside mistakes", "-healthcheck.live", []string{"-web.listen-address", address}, []string{"OUTBOX_RELAY_SLOT_NMAE=x"}, 0, "ok", ""},
 		{"alive, behind a password", "-healthcheck.live", []string{"-web.listen-address", lockedAddress}, nil, 0, "alive", ""},
 		{"not ready", "-healthcheck", []string{"-web.listen-address", address}, nil, 1, "", "not streaming"},
 		{"who knows, behind a password", "-healthcheck", []string{"-web.listen-address", lockedAddress}, nil, 1, "", "password"},

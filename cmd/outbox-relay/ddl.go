@@ -33,6 +33,8 @@ func (s *settings) declareDDL(g *options.Group) {
 
 func (s *settings) ddl(ctx context.Context, asked *options.InfoError) (string, error) {
 	switch form := asked.Value; {
+	case asked.Malformed != nil:
+		return "", asked.Malformed
 	case form == ddlSequence:
 		return schema.DDLSequence, nil
 	case form == ddlInbox:

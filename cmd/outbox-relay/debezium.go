@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -13,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -23,6 +23,8 @@ type imported struct {
 	after  string // transforms.after
 	server bool   // debezium.server
 	result debezium.Result
+
+	isOption func(name string) bool
 }
 
 // configHelp is what the help says about -config besides our own lines.
@@ -37,14 +39,25 @@ func (i *imported) declare(g *options.Group) {
 	g.Bool(&i.server, "debezium.server", false, "match Debezium Server: ignore explicit partitions and use the send time as the record timestamp")
 }
 
-// Claims implements options.Importer.
-func (i *imported) Claims(content []byte) bool { return debezium.Claims(content) }
+// Owner implements options.Importer.
+func (i *imported) Owner(content []byte, isOption func(string) bool) options.Owner {
+	i.isOption = isOption
+	return debezium.Owner(content, isOption)
+}
 
 // Import implements options.Importer.
 func (i *imported) Import(files []options.ConfigFile, env []string, given func(string) (string, bool)) ([]options.Assignment, []error) {
 	connector, _ := given("config.connector")
 	ignore, _ := given("config.ignore")
-	i.result = debezium.Import(debezium.Input{Files: files, Environ: env, ReadFile: os.ReadFile, Given: given, Connector: connector, Ignore: options.SplitList(ignore)})
+	i.result = debezium.Import(debezium.Input{
+		Files:     files,
+		Environ:   env,
+		ReadFile:  textfile.Read,
+		Given:     given,
+		IsOption:  i.isOption,
+		Connector: connector,
+		Ignore:    options.SplitList(ignore),
+	})
 	return i.result.Flags, i.result.Refusals
 }
 
@@ -65,8 +78,11 @@ func (i *imported) tell(log zerolog.Logger) {
 	for _, notice := range i.result.Notices {
 		log.Info().Str("notice", notice).Msg("configuration imported")
 	}
+	for _, warning := range i.result.Warnings {
+		log.Warn().Str("notice", warning).Msg("imported configuration behaves differently")
+	}
 	if len(i.result.Ignored) > 0 {
-		log.Warn().Strs("keys", i.result.Ignored).Msg("configuration has keys that Debezium ignores too")
+		log.Warn().Strs("keys", i.result.Ignored).Msg("imported configuration has keys that Debezium also ignores")
 	}
 }
 
@@ -86,6 +102,9 @@ func (i *imported) show(w io.Writer, all []options.Setting, mistakes *options.Mi
 	for _, notice := range i.result.Notices {
 		comment(&b, "notice: "+notice)
 	}
+	for _, warning := range i.result.Warnings {
+		comment(&b, "warning: "+warning)
+	}
 	for _, unknown := range i.result.Ignored {
 		comment(&b, "ignored, as by Debezium: "+unknown)
 	}
@@ -104,7 +123,7 @@ func writeMistakes(b *strings.Builder, mistakes *options.MistakesError) error {
 		return nil
 	}
 	for _, m := range mistakes.Mistakes {
-		word := "refused: "
+		word := "rejected: "
 		if missing := (*options.MissingError)(nil); errors.As(m, &missing) {
 			word = "missing: "
 		}

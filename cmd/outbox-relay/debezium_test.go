@@ -22,7 +22,7 @@ func TestImportedOptionsExist(t *testing.T) {
 	for _, o := range debezium.Options() {
 		name := cmp.Or(o.Flag, o.Name)
 		if o.Scope == debezium.Converter {
-			name = "value.converter." + strings.Replace(name, "key.", "value.", 1)
+			name = "value.converter." + strings.Replace(name, "key.subject", "value.subject", 1)
 		}
 		if o.Status == debezium.Honored && o.NewName == "" && name != "-" && !strings.HasSuffix(name, ".-") && !known[name] {
 			t.Errorf("the importer sets %s, which is no option", name)

@@ -127,7 +127,7 @@ func TestConfigPrintNeedsNothing(t *testing.T) {
 			t.Errorf("%s is not in the command line\n%s", want, command)
 		}
 	}
-	for _, want := range []string{"environment variable DB_PORT is not set", `ask its config provider "secrets"`, "-bootstrap.servers is required"} {
+	for _, want := range []string{"environment variable DB_PORT is not set", `the config provider "secrets"`, "-bootstrap.servers is required"} {
 		if !strings.Contains(below, want) {
 			t.Errorf("%s is not below the command line\n%s", want, below)
 		}
@@ -135,7 +135,7 @@ func TestConfigPrintNeedsNothing(t *testing.T) {
 
 	refused := writeConfig(t, strings.Replace(connectorJSON, `"transforms": "outbox"`, `"provide.transaction.metadata": "true", "transforms": "outbox"`, 1))
 	code, stdout, _ = execute(t, nil, "-config", refused, "-config.print")
-	if code != daemon.Config || !strings.Contains(stdout, " \\\n  -slot.name=theirs") || !strings.Contains(stdout, "\n# refused: "+refused+":") {
+	if code != daemon.Config || !strings.Contains(stdout, " \\\n  -slot.name=theirs") || !strings.Contains(stdout, "\n# rejected: "+refused+":") {
 		t.Errorf("with a refusal: exit %d\n%s", code, stdout)
 	}
 	if code, _, stderr = execute(t, nil, "-config", refused, "-config.print", "-config.ignore=provide.transaction.metadata"); code != daemon.OK {

@@ -32,7 +32,7 @@ type resending struct {
 }
 
 func (r *resending) declare(g *options.Group) {
-	g.String(&r.where, "resend", "", "resend the rows that match an SQL `condition` (true for all), and exit", options.NotEmpty())
+	g.String(&r.where, "resend", "", "resend the rows that match an SQL `condition` (true for all), and exit", options.NotEmpty(), options.Verbatim())
 	options.Parsed(g, &r.prefix, "resend.topic.prefix", "", "`prefix` for the topics of resent events", topicPart)
 	g.Bool(&r.confirmed, "resend.confirm", false, "do not ask for confirmation")
 }

@@ -31,7 +31,7 @@ func (h *heartbeatSettings) declare(g *options.Group) {
 	g.Duration(&h.service.Interval, "heartbeat.interval.ms", 0, "interval between Debezium heartbeats; 0 disables them. They are not needed to release WAL",
 		options.AtLeast(time.Duration(0)))
 	g.String(&h.service.Query, "heartbeat.action.query", "", "`SQL` to run at each heartbeat; it must not write an outbox table",
-		options.Redacted(heartbeat.RedactQuery))
+		options.Redacted(heartbeat.RedactQuery), options.Verbatim())
 	g.Bool(&h.sendRecords, "heartbeat.records.enable", true, "send a record at each heartbeat; false only runs heartbeat.action.query")
 	g.String(&h.topicPrefix, "topic.heartbeat.prefix", heartbeat.DefaultTopicPrefix, "`prefix` of the heartbeat topic, followed by a dot and topic.prefix",
 		options.NotEmpty())

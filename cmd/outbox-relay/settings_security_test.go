@@ -80,10 +80,10 @@ func TestUnreadableFilesAreNamed(t *testing.T) {
 		args   []string
 		option string
 	}{
-		{[]string{"-database.sslrootcert", none}, "database.ssl*: "},
-		{[]string{"-database.sslrootcert", garbage}, "database.ssl*: "},
-		{[]string{"-database.sslcert", garbage, "-database.sslkey", none}, "database.ssl*: "},
-		{[]string{"-database.sslcert", none, "-database.sslkey", garbage}, "database.ssl*: "},
+		{[]string{"-database.sslrootcert", none}, "database.sslrootcert: "},
+		{[]string{"-database.sslrootcert", garbage}, "database.sslrootcert: "},
+		{[]string{"-database.sslcert", garbage, "-database.sslkey", none}, "database.sslkey: "},
+		{[]string{"-database.sslcert", none, "-database.sslkey", garbage}, "database.sslcert: "},
 		{[]string{"-web.config.file", none}, "web.config.file"},
 	}
 	for _, test := range tests {

@@ -23,7 +23,7 @@ func (s *settings) declarePolling(g *options.Group) {
 	p := &s.polling
 	options.Parsed(g, &s.relay.Mode, "mode", string(polling.Streams), "replication reads events from the WAL; polling queries the outbox table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
 	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "serial or identity `column` that orders events in polling mode")
-	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that stores the polling checkpoint and lease, one row per slot.name", replication.ParseName)
+	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that stores the polling checkpoint and lease, one row per slot.name", replication.ParseName, options.Identifier())
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }
@@ -49,8 +49,8 @@ func (s *settings) declareSnapshot(g *options.Group) {
 		"no_data sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
 			"when_needed is like initial and also recreates a missing or lost slot. A snapshot requires SELECT on the tables and a free replication slot",
 		word[start.SnapshotMode], options.OneOf("no_data", "initial", "initial_only", "always", "when_needed"))
-	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL")
-	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is table.field.position if it exists, otherwise physical order")
+	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL", options.Verbatim())
+	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is table.field.position if it exists, otherwise physical order", options.Verbatim())
 }
 
 // declareTables adds the lists that choose tables, messages and columns.

@@ -94,7 +94,11 @@ func (t *reloadingTransport) RoundTrip(request *http.Request) (*http.Response, e
 		return nil, err
 	}
 	response, err := pool.RoundTrip(request)
-	if err != nil || response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
+	denied := err == nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
+	if denied && t.config.Denied != nil {
+		t.config.Denied()
+	}
+	if err != nil || denied {
 		t.mu.Lock()
 		t.expires = time.Time{}
 		t.mu.Unlock()
@@ -124,6 +128,9 @@ func (t *reloadingTransport) current() (*http.Transport, error) {
 		ForceAttemptHTTP2:   true,
 		MaxIdleConnsPerHost: parallel,
 		IdleConnTimeout:     time.Minute,
+	}
+	if t.config.Proxy != nil {
+		t.pool.Proxy = t.config.Proxy
 	}
 	t.expires = time.Now().Add(reloadInterval)
 	return t.pool, nil

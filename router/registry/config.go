@@ -30,6 +30,10 @@ type Config struct {
 	LoadTLS func() (*tls.Config, error)
 	// Prepare, if set, is called for each request to add headers.
 	Prepare func(*http.Request) error
+	// Denied, if set, is called after a 401 or 403 response, to discard a cached token.
+	Denied func()
+	// Proxy selects an HTTP proxy. The default is http.ProxyFromEnvironment.
+	Proxy func(*http.Request) (*url.URL, error)
 
 	AutoRegister bool   // auto.register.schemas
 	UseLatest    bool   // use.latest.version; as in Confluent's converter AutoRegister goes before it

@@ -63,7 +63,8 @@ func TestPostgreSQL(t *testing.T) {
 	pgtest.CreateDB(t, server).Exec(t, "CREATE ROLE scram; CREATE ROLE "+certRole+" LOGIN REPLICATION")
 	t.Run("at once", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *database){
-			"TLS": tlsModes, "passwords are never shown": passwordsAreNeverShown, "password is rotated": passwordIsRotated, "endpoint is guarded": endpointIsGuarded,
+			"TLS": tlsModes, "JDBC credentials": jdbcCredentials,
+			"passwords are never shown": passwordsAreNeverShown, "password is rotated": passwordIsRotated, "endpoint is guarded": endpointIsGuarded,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -134,8 +135,8 @@ func tlsModes(t *testing.T, d *database) {
 		{"another name", d.scramRole, "localhost", []string{"-database.sslmode", "verify-full", "-database.sslrootcert", d.trust}, exitRestart, "-database.hostname"},
 		{"another authority", d.scramRole, "127.0.0.1", []string{"-database.sslmode", "verify-ca", "-database.sslrootcert", d.wrongTrust}, exitRestart, "-database.sslrootcert"},
 		{"the system's authorities", d.scramRole, "127.0.0.1", []string{"-database.sslmode", "verify-full", "-database.sslrootcert", "system"}, exitRestart, "-database.sslrootcert"},
-		{"authority missing", d.scramRole, "127.0.0.1", []string{"-database.sslrootcert", d.trust + ".none"}, exitConfig, "database.ssl*: unable to read CA file"},
-		{"key missing", certRole, "127.0.0.1", []string{"-database.sslmode", "require", "-database.sslcert", d.trust, "-database.sslkey", d.trust + ".none"}, exitConfig, "database.ssl*: unable to read sslkey"},
+		{"authority missing", d.scramRole, "127.0.0.1", []string{"-database.sslrootcert", d.trust + ".none"}, exitConfig, "database.sslrootcert: open"},
+		{"key missing", certRole, "127.0.0.1", []string{"-database.sslmode", "require", "-database.sslcert", d.trust, "-database.sslkey", d.trust + ".none"}, exitConfig, "database.sslkey: open"},
 		{"client certificate", certRole, "127.0.0.1", client(d.own, certRole), 0, ""},
 		{"no client certificate", certRole, "127.0.0.1", []string{"-database.sslmode", "require"}, exitRestart, "-database.sslcert"},
 		{"client certificate of another authority", certRole, "127.0.0.1", client(d.other, certRole), exitRestart, "-database.sslcert"},

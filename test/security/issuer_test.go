@@ -56,10 +56,11 @@ func (i *issuer) token(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"error": "invalid_client", "error_description": "not %s"}`, secret)
 		return
 	}
-	i.given.Add(1)
+	serial := i.given.Add(1)
 	now := time.Now()
 	_ = json.NewEncoder(w).Encode(map[string]any{"token_type": "Bearer", "expires_in": int(i.lifetime.Seconds()), "access_token": i.sign(map[string]any{
 		"iss": i.URL, "sub": clientID, "aud": r.FormValue("scope"), "iat": now.Unix(), "exp": now.Add(i.lifetime).Unix(), "scope": "outbox",
+		"jti": fmt.Sprint(serial),
 	})})
 }
 

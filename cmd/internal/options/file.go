@@ -1,15 +1,18 @@
 package options
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"os"
+	"regexp"
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
+
+// maxFileMistakes keeps the report on a file that is not a configuration at all readable.
+const maxFileMistakes = 50
 
 // fileResult is what came of all -config files.
 type fileResult struct {
@@ -20,39 +23,52 @@ type fileResult struct {
 }
 
 func (s *Set) readFiles(paths []string) (r fileResult) {
+	var files []ConfigFile
+	var owners []Owner
 	for _, path := range paths {
 		content, err := readFile(path)
 		if err != nil {
 			r.unread, r.mistakes = true, append(r.mistakes, fmt.Errorf("-%s: %w", configName, err))
 			continue
 		}
-		if s.importer != nil && s.importer.Claims(content) {
-			r.foreign = append(r.foreign, ConfigFile{Name: path, Content: content})
+		owner := Own
+		if s.importer != nil {
+			owner = s.importer.Owner(content, func(name string) bool { return s.byName[name] != nil })
+		}
+		files, owners = append(files, ConfigFile{Name: path, Content: content}), append(owners, owner)
+	}
+	importing := slices.Contains(owners, Foreign)
+	for i, file := range files {
+		if importing && owners[i] != Own {
+			r.foreign = append(r.foreign, file)
 			continue
 		}
-		as, errs := s.readLines(path, content)
+		as, errs := s.readLines(file.Name, file.Content)
 		r.out, r.mistakes = append(r.out, as...), append(r.mistakes, errs...)
 	}
 	return r
 }
 
-// readFile reads a file or a pipe: <(...), or - for the standard input. A byte order mark tells its encoding, and goes:
-// PowerShell redirects into UTF-16.
+// readFile reads a file, a pipe, or the standard input for "-".
 func readFile(path string) ([]byte, error) {
 	if path == "-" {
 		path = "/dev/stdin"
 	}
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	content, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), content)
-	return content, err
+	if bytes.Contains(content, []byte{0}) {
+		return nil, fmt.Errorf("%s is binary, or UTF-16 without a byte order mark; save it as UTF-8", path)
+	}
+	if !bytes.Contains(bytes.TrimSpace(content), []byte("\n")) { // The lines may end in CR alone.
+		content = bytes.ReplaceAll(content, []byte("\r"), []byte("\n"))
+	}
+	return content, nil
 }
 
-// readLines takes name=value lines. Blank lines and lines that start with # are skipped; blanks around name and value are
-// dropped; everything else behind the first = is the value, a # too. A - before the name is allowed, so that flags can be
-// pasted. No mistake quotes a line, which may hold a secret.
+// readLines reads name=value lines, and skips blank lines and comments. A - before the name
+// is allowed, so that flags can be pasted. No mistake quotes a line, which may hold a secret.
 func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes []error) {
 	seen := map[string]Source{}
 	at := Source{Kind: File, Where: path}
@@ -62,23 +78,46 @@ func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		name, text, ok := strings.Cut(line, "=")
-		name = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(name), "-"), "-")
-		err := errors.New("not of the form name=value")
-		if ok && name != "" {
-			err = s.fileName(name, seen)
+		if len(mistakes) == maxFileMistakes {
+			return out, append(mistakes, fmt.Errorf("%s: too many errors; the rest of the file was not read", at.position()))
 		}
+		name, text, err := s.readLine(line, seen)
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %w", at.position(), err))
 			continue
 		}
 		seen[name] = at
-		out = append(out, Assignment{name, strings.TrimSpace(text), at, nil})
+		out = append(out, Assignment{name, text, at, nil})
 	}
 	if len(out) == 0 && len(mistakes) == 0 {
-		mistakes = append(mistakes, fmt.Errorf("%s: the file is empty: no option is in it", path))
+		mistakes = append(mistakes, fmt.Errorf("%s: the file is empty or contains only comments", path))
 	}
 	return out, mistakes
+}
+
+// base64End matches the last line of a PEM block, which must not be quoted as an unknown option.
+var base64End = regexp.MustCompile(`^[A-Za-z0-9]+==?$`)
+
+func (s *Set) readLine(line string, seen map[string]Source) (name, value string, err error) {
+	name, text, hasValue := strings.Cut(line, "=")
+	name = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(name), "-"), "-")
+	word := leadingName.FindString(name)
+	switch o := s.byName[word]; {
+	case hasValue && word != "" && word == name && (o != nil || !base64End.MatchString(line)):
+	case o == nil:
+		return "", "", errors.New("not of the form name=value")
+	case o.bool && word == name:
+		return "", "", fmt.Errorf("not of the form name=value; write %s=true", word)
+	default:
+		return "", "", fmt.Errorf("not of the form name=value; write %s=VALUE", word)
+	}
+	if err := s.fileName(name, seen); err != nil {
+		return "", "", err
+	}
+	if value, err = s.byName[name].interpret(text); err != nil {
+		return "", "", fmt.Errorf("%s: %w", name, err)
+	}
+	return name, value, nil
 }
 
 // fileName says what is wrong with an option's name in a file.
@@ -88,7 +127,7 @@ func (s *Set) fileName(name string, seen map[string]Source) error {
 		return s.unknown("option ", name, s.names())
 	}
 	if o.info || name == configName {
-		return fmt.Errorf("%s can be given on the command line only", name)
+		return fmt.Errorf("%s is only valid on the command line", name)
 	}
 	if first, again := seen[name]; again {
 		return fmt.Errorf("%s is set twice, first at %s", name, first.position())
@@ -102,11 +141,23 @@ type ConfigFile struct {
 	Content []byte
 }
 
+// Owner says which program a -config file was written for.
+type Owner int
+
+const (
+	// Own is a file of this program's name=value lines.
+	Own Owner = iota
+	// Shared is valid for both programs. It is imported only together with a Foreign file.
+	Shared
+	// Foreign is the other program's file.
+	Foreign
+)
+
 // Importer turns another program's configuration into options of this one. It is
 // given all of it at once, because one file may complete another.
 type Importer interface {
-	// Claims reports whether the file is in the other program's form.
-	Claims(content []byte) bool
+	// Owner classifies a file. isOption recognizes this program's options.
+	Owner(content []byte, isOption func(name string) bool) Owner
 	// Import returns the options that come of the files and the environment, and everything that cannot be taken over.
 	// What a stronger source gives for an option settles a doubt about it.
 	Import(files []ConfigFile, env []string, given func(option string) (value string, given bool)) ([]Assignment, []error)

@@ -15,7 +15,7 @@ import (
 
 func TestLines(t *testing.T) {
 	t.Parallel()
-	content := "slot.name = s # not a comment\n  # a comment\n\n-retries=2\r\n--log.level\t=\tdebug\ndatabase.url=a=b"
+	content := "slot.name = s#1 # a comment\n  # a comment\n\n-retries=2\r\n--log.level\t=\tdebug\ndatabase.url=a=b"
 	var c config
 	s := sample(&c)
 	path := write(t, "x.conf", content)
@@ -23,7 +23,7 @@ func TestLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := []string{c.Slot, c.Level, c.URL, s.Source("database.url").String()}
-	want := []string{"s # not a comment", "debug", "a=b", path + ":6"}
+	want := []string{"s#1", "debug", "a=b", path + ":6"}
 	if diff := cmp.Diff(want, got); diff != "" || c.Retries != 2 {
 		t.Error(diff, c.Retries)
 	}
@@ -57,7 +57,12 @@ func TestEmptyFile(t *testing.T) {
 // for the option name.
 type foreign struct{ files int }
 
-func (*foreign) Claims(content []byte) bool { return bytes.HasPrefix(content, []byte("foreign:")) }
+func (*foreign) Owner(content []byte, _ func(string) bool) options.Owner {
+	if bytes.HasPrefix(content, []byte("foreign:")) {
+		return options.Foreign
+	}
+	return options.Own
+}
 
 func (f *foreign) Import(files []options.ConfigFile, env []string, given func(string) (string, bool)) (out []options.Assignment, errs []error) {
 	f.files = len(files)

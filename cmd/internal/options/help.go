@@ -72,9 +72,9 @@ func (s *Set) Usage(w io.Writer, all bool) error {
 
 // sources says where values come from.
 func (s *Set) sources() string {
-	return "Each option can be given on the command line, as environment variable (" + s.prefix +
-		" and the name in capitals, _ for each . and -), or as name=value line in a -config file. " +
-		"Command line beats environment beats file beats default."
+	return "Each option can be set as a flag, as an environment variable (" + s.prefix +
+		" plus the name in upper case, with _ for . and -), or as a name=value line in a -config file. " +
+		"Flags override the environment, which overrides files."
 }
 
 // describe returns what the value is called and the help without its quotes.
@@ -117,6 +117,9 @@ func (o *Option) usage() (head, help string) {
 		if slices.ContainsFunc(o.allowed, func(value string) bool { return !strings.Contains(help, value) }) {
 			help += "; one of " + strings.Join(o.allowed, ", ")
 		}
+	}
+	if short, value, found := strings.Cut(head, " (default "); found && len(head) > width {
+		head, help = short, help+" (default "+value
 	}
 	return head, help
 }

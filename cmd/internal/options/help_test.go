@@ -123,7 +123,7 @@ func TestInfoOf(t *testing.T) {
 		{"--print", "round"},
 		{"-print=square", "square"},
 		{"-print square", "square"},
-		{"-unknown -print square", "square"},
+		{"-unknown -print square", ""},
 		{"-print -print=square", "square"},
 		{"-print=square -print", "round"},
 		{"-print square -needed x", "square"},

@@ -17,11 +17,11 @@ type MistakesError struct {
 // Error lists the mistakes, one a line.
 func (e *MistakesError) Error() string {
 	var b strings.Builder
-	noun := "mistakes"
+	noun := "errors"
 	if len(e.Mistakes) == 1 {
-		noun = "mistake"
+		noun = "error"
 	}
-	fmt.Fprintf(&b, "%d %s in the configuration:\n", len(e.Mistakes), noun)
+	fmt.Fprintf(&b, "%d configuration %s:\n", len(e.Mistakes), noun)
 	for _, m := range e.Mistakes {
 		fmt.Fprintf(&b, "  - %v\n", m)
 	}
@@ -85,6 +85,9 @@ func (s *Set) names() []string {
 func Nearest(name string, known []string) string {
 	best, bestDistance := "", max(2, len(name)/5)+1
 	for _, k := range known {
+		if max(len(name)-len(k), len(k)-len(name)) >= bestDistance {
+			continue
+		}
 		if d := distance(strings.ToLower(name), strings.ToLower(k)); d < bestDistance {
 			best, bestDistance = k, d
 		}

@@ -41,17 +41,17 @@ func TestOneMistake(t *testing.T) {
 		{"nothing near", "-zookeeper.connect=x", "unknown option -zookeeper.connect"},
 		{"positional", "hunter2", "argument 2 is not an option"},
 		{"double dash", "--", "argument 2 is not an option"},
-		{"no value", "-log.level", "-log.level: a value is missing"},
+		{"no value", "-log.level", "-log.level: missing value"},
 		{"int", "-retries=many", `-retries: "many" is not a whole number`},
 		{"int too large", "-retries=99999999999999999999", "too large"},
 		{"too small", "-retries=0", `-retries: "0" is less than 1`},
-		{"too great", "-retries=10", `-retries: "10" is more than 9`},
+		{"too great", "-retries=10", `-retries: "10" is greater than 9`},
 		{"bool", "-slot.create=maybe", `-slot.create: "maybe" is neither true nor false`},
 		{"bad help", "-help=maybe", `-help: "maybe" is not one of common, all`},
 		{"milliseconds with unit", "-linger.ms=5s", `-linger.ms: "5s" is not a whole number`},
 		{"milliseconds too many", "-linger.ms=9223372036854775807", "too large"},
 		{"below zero", "-linger.ms=-1", `-linger.ms: "-1" is less than 0s`},
-		{"duration without unit", "-heartbeat=5", `"5" is not a duration with its unit, like`},
+		{"duration without unit", "-heartbeat=5", `"5" is not a duration with a unit, such as`},
 		{"duration", "-heartbeat=soon", `"soon" is not a duration`},
 		{"enum", "-log.level=loud", `-log.level: "loud" is not one of debug, info, error`},
 		{"own type", "-topic.regex=(", `-topic.regex: "(" is not a regular expression`},
@@ -73,16 +73,16 @@ func TestAllMistakesAtOnce(t *testing.T) {
 	args := []string{"-config", path, "-heartbeat=x", "-no.such", "value", "-slot.create", "true", "-linger.ms=7000000000"}
 	env := []string{"OUTBOX_SAMPLE_OFFSET=x", "OUTBOX_SAMPLE_SLOTNAME=x", "PATH=/bin", "OUTBOX_SAMPLER=x"}
 	err := sample(&config{}).Parse(args, env)
-	want := strings.ReplaceAll(`13 mistakes in the configuration:
+	want := strings.ReplaceAll(`13 configuration errors:
   - unknown option -no.such
   - unexpected argument "true"; write -slot.create=true
-  - -heartbeat: "x" is not a duration with its unit, like 500ms, 30s, 5m or 72h
+  - -heartbeat: "x" is not a duration with a unit, such as 500ms, 30s, 5m, 72h or 7d
   - unknown environment variable OUTBOX_SAMPLE_SLOTNAME; did you mean OUTBOX_SAMPLE_SLOT_NAME?
   - environment variable OUTBOX_SAMPLE_OFFSET: "x" is not a whole number, or too large
   - FILE:3: unknown option log.levle; did you mean log.level?
   - FILE:4: not of the form name=value
-  - FILE:5: help can be given on the command line only
-  - FILE:6: config can be given on the command line only
+  - FILE:5: help is only valid on the command line
+  - FILE:6: config is only valid on the command line
   - FILE:8: offset is set twice, first at FILE:7
   - FILE:9: not of the form name=value
   - FILE:1: retries: "x" is not a whole number, or too large
@@ -128,7 +128,7 @@ func TestRulesWithSeveralMistakes(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	want := "3 mistakes in the configuration:\n  - first\n  - second\n  - third: first and second\nrun x -help"
+	want := "3 configuration errors:\n  - first\n  - second\n  - third: first and second\nrun x -help"
 	if diff := cmp.Diff(want, err.Error()); diff != "" {
 		t.Error(diff)
 	}

@@ -36,7 +36,7 @@ func (g *Group) Bool(dst *bool, name string, def bool, help string, attrs ...Att
 	declare(g, dst, name, def, strconv.FormatBool(def), help, "", parseBool, attrs).bool = true
 }
 
-// Duration declares an option for a length of time. It is written as Go writes it (5s, 1m30s), except that a name
+// Duration declares an option for a length of time. It is written as Go writes it (5s, 1m30s) or in days (7d), except that a name
 // that ends in ".ms" takes a whole number of milliseconds, as Kafka's and Debezium's options of such names do.
 func (g *Group) Duration(dst *time.Duration, name string, def time.Duration, help string, attrs ...Attr) {
 	if strings.HasSuffix(name, ".ms") {
@@ -64,7 +64,7 @@ func Parsed[T any](g *Group, dst *T, name, def, help string, parse func(string) 
 }
 
 // Info declares an option, for the command line only, that asks for something to be printed instead of running: the
-// first of several things if it is given without a value. Like -help it is heeded whatever else is wrong or missing; see
+// first of several things if it is given without a value. Only an invalid command line prevents that; see
 // InfoError.
 func (g *Group) Info(name, help string, text Text, values ...string) {
 	def := strings.Join(values[:min(1, len(values))], "")
@@ -114,6 +114,7 @@ type Option struct {
 	checks   []func(value any) error
 	set      func(text string) error // parses a text, checks it and stores it
 	show     func(string) string
+	syntax   valueSyntax
 	source   Source
 	wrong    bool
 	lacks    bool // the text is no value yet
@@ -195,7 +196,7 @@ func AtLeast[T cmp.Ordered](low T) Attr {
 func AtMost[T cmp.Ordered](high T) Attr {
 	return Check(func(v T) error {
 		if v > high {
-			return fmt.Errorf("is more than %v", high)
+			return fmt.Errorf("is greater than %v", high)
 		}
 		return nil
 	})

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
@@ -25,6 +26,9 @@ type InfoError struct {
 
 	// Mistakes are what is wrong with the other options, which are set nevertheless; nil for nothing.
 	Mistakes *MistakesError
+	// Malformed is the part of Mistakes that is about unknown options and invalid values in the
+	// environment and in name=value files; nil for nothing.
+	Malformed *MistakesError
 
 	text Text
 }
@@ -41,7 +45,7 @@ func (e *InfoError) Answer(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	if _, err := fmt.Fprintln(w, strings.TrimSuffix(text, "\n")); err != nil {
-		return fmt.Errorf("print what -%s asks for: %w", e.Name, err)
+		return fmt.Errorf("write the output of -%s: %w", e.Name, err)
 	}
 	return nil
 }
@@ -87,8 +91,8 @@ func New(program Program) *Set {
 		aliases: map[string]Alias{},
 	}
 	g := s.Group("This program")
-	g.List(new([]string), configName, nil, "`file` of name=value lines; given several times, the later wins")
-	g.Info("help", "print the common options or all, and exit", s.help, "common", "all")
+	g.List(new([]string), configName, nil, "`file` of name=value lines; can be repeated, and later files take precedence")
+	g.Info("help", "print the common or all options, and exit", s.help, "common", "all")
 	g.Info("version", "print the version and exit", func(context.Context, *InfoError) (string, error) {
 		return fmt.Sprintf("%s %s (%s)", program.Name, program.Version, runtime.Version()), nil
 	})
@@ -129,31 +133,36 @@ func (s *Set) Parse(args, env []string) error {
 	files := s.readFiles(configPaths(line, vars))
 	line, vars, files.out = s.resolveAliases(line), s.resolveAliases(vars), s.resolveAliases(files.out)
 	imported, fileMistakes := s.importAll(files.foreign, env, files.out, vars, line)
-	fileMistakes = append(fileMistakes, files.mistakes...)
 
 	// The weakest source first, so that a stronger one overwrites it; the report starts with the strongest.
 	fileMistakes = append(fileMistakes, s.apply(imported)...)
-	fileMistakes = append(fileMistakes, s.apply(files.out)...)
+	ownFileMistakes := append(files.mistakes, s.apply(files.out)...)
 	varMistakes = append(varMistakes, s.apply(vars)...)
 	lineMistakes = append(lineMistakes, s.apply(line)...)
 
-	mistakes := append(append(lineMistakes, varMistakes...), fileMistakes...)
+	mistakes := slices.Concat(lineMistakes, varMistakes, fileMistakes, ownFileMistakes)
 	if !files.unread { // what seems to be missing may be in the file that could not be read
 		mistakes = append(mistakes, s.missing()...)
 	}
 	mistakes = append(mistakes, s.broken()...)
-	var wrong *MistakesError
-	if len(mistakes) > 0 {
-		wrong = &MistakesError{Program: s.program.Name, Mistakes: mistakes}
-	}
-	if info := s.asked(line); info != nil {
-		info.Mistakes = wrong
+	switch info := s.asked(line); {
+	case info != nil && len(lineMistakes) > 0:
+		return s.report(lineMistakes)
+	case info != nil:
+		info.Mistakes, info.Malformed = s.report(mistakes), s.report(slices.Concat(varMistakes, ownFileMistakes))
 		return info
-	}
-	if wrong != nil {
-		return wrong
+	case len(mistakes) > 0:
+		return s.report(mistakes)
 	}
 	return nil
+}
+
+// report returns nil if there are no mistakes.
+func (s *Set) report(mistakes []error) *MistakesError {
+	if len(mistakes) == 0 {
+		return nil
+	}
+	return &MistakesError{Program: s.program.Name, Mistakes: mistakes}
 }
 
 // apply stores assignments in order and returns what could not be stored.
@@ -192,7 +201,10 @@ func (s *Set) broken() []error {
 			continue
 		}
 		for _, err := range daemon.Apart(r.check()) {
-			mistakes = append(mistakes, s.located(err))
+			err = s.located(err)
+			if !slices.ContainsFunc(mistakes, func(earlier error) bool { return earlier.Error() == err.Error() }) {
+				mistakes = append(mistakes, err)
+			}
 		}
 	}
 	return mistakes

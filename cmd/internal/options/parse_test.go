@@ -123,7 +123,7 @@ func TestHelpAndVersion(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"-help": "help", "-h": "help", "--help": "help", "-version": "version", "-version -help": "help",
-		"-no.such.option -help": "help", "-config=/nowhere -version": "version",
+		"-config=/nowhere -version": "version",
 	} {
 		var info *options.InfoError
 		if err := sample(&config{}).Parse(strings.Fields(args), nil); !errors.As(err, &info) || info.Name != want {

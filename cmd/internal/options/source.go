@@ -135,7 +135,7 @@ func (s *Set) splitArgs(args []string) ([]Assignment, []error) {
 		}
 		o := s.byName[name]
 		if o == nil {
-			mistakes = append(mistakes, s.unknown("option -", name, s.names()))
+			mistakes = append(mistakes, s.unknownFlag(name, i))
 			if !hasText && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
 				i++ // most likely the value of the option that we do not know
 			}
@@ -153,13 +153,27 @@ func (s *Set) splitArgs(args []string) ([]Assignment, []error) {
 			text = "true"
 		default:
 			o.wrong = true
-			mistakes = append(mistakes, fmt.Errorf("-%s: a value is missing behind it", name))
+			mistakes = append(mistakes, fmt.Errorf("-%s: missing value", name))
 			continue
 		}
 		out = append(out, Assignment{name, text, Source{Kind: Flag}, nil})
 	}
 	return out, mistakes
 }
+
+// unknownFlag quotes only the leading name of argument i, because the rest may be a secret.
+func (s *Set) unknownFlag(name string, i int) error {
+	switch word := leadingName.FindString(name); {
+	case word == "":
+		return fmt.Errorf("argument %d is not an option", i+1)
+	case s.byName[word] != nil:
+		return fmt.Errorf("argument %d joins an option and its value; write -%s=VALUE", i+1, word)
+	default:
+		return s.unknown("option -", word, s.names())
+	}
+}
+
+var leadingName = regexp.MustCompile(`^[\pL\d_.-]+`)
 
 // cutArg splits -name, --name, -name=text. The name is empty for anything else.
 func cutArg(arg string) (name, text string, hasText bool) {
@@ -184,7 +198,7 @@ func (s *Set) positional(args []string, i int) error {
 			return fmt.Errorf("unexpected argument %q; write -%s=%s", args[i], name, args[i])
 		}
 	}
-	return fmt.Errorf("argument %d is not an option; options start with - and nothing else is taken", i+1)
+	return fmt.Errorf("argument %d is not an option; options start with -, and values that contain spaces need quotes", i+1)
 }
 
 // variable turns the name of a program or option into that of an environment variable, less the prefix.
@@ -204,7 +218,7 @@ func (s *Set) readEnviron(env []string) ([]Assignment, []error) {
 			continue
 		}
 		if o := byVariable[name]; o != nil {
-			out = append(out, Assignment{o.name, text, Source{Kind: Environment, Where: name}, nil})
+			out = append(out, Assignment{o.name, o.interpretVariable(text), Source{Kind: Environment, Where: name}, nil})
 		} else if !serviceLink.MatchString(strings.TrimPrefix(e, s.prefix)) {
 			mistakes = append(mistakes, s.unknown("environment variable ", name, known))
 		}

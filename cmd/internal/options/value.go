@@ -4,18 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // The errors of the parsers are read behind the quoted value: "12x" is not a whole number.
 var (
 	errNumber   = errors.New("is not a whole number, or too large")
 	errBool     = errors.New("is neither true nor false")
-	errDuration = errors.New("is not a duration with its unit, like 500ms, 30s, 5m or 72h")
+	errDuration = errors.New("is not a duration with a unit, such as 500ms, 30s, 5m, 72h or 7d")
 )
 
 func parseString(s string) (string, error) { return s, nil }
@@ -46,7 +47,18 @@ func parseMillis(s string) (time.Duration, error) {
 	return d, nil
 }
 
+var leadingDays = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(\d.*)?$`)
+
+// parseDuration extends Go's syntax with days of 24 hours: 7d, 1d12h.
 func parseDuration(s string) (time.Duration, error) {
+	s = strings.TrimSpace(s)
+	if match := leadingDays.FindStringSubmatch(s); match != nil {
+		days, err := strconv.ParseFloat(match[1], 64)
+		if err != nil {
+			return 0, errDuration
+		}
+		s = strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + match[2]
+	}
 	d, err := time.ParseDuration(s)
 	if err != nil {
 		return 0, errDuration
@@ -83,14 +95,14 @@ func SplitList(s string) []string {
 // at each use, so that a rotated secret is found. dst stays nil without either. what names the secret in the help.
 func (g *Group) Secret(dst *func() (string, error), name, what string) {
 	file := name + ".file"
-	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{func(o *Option) { o.show = hide }})
+	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{Sensitive(), Verbatim()})
 	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, nil)
 	g.set.Rule(func() error {
 		text, path := g.set.option(name).text, g.set.option(file).text
 		*dst = nil
 		switch {
 		case text != "" && path != "":
-			return fmt.Errorf("%s and %s: give one of the two", name, file)
+			return fmt.Errorf("%s and %s: set only one of them", name, file)
 		case text != "":
 			*dst = func() (string, error) { return text, nil }
 		case path != "":
@@ -128,14 +140,14 @@ func Address() Attr {
 }
 
 var (
-	address      = regexp.MustCompile(`^\s*[A-Za-z][\w+.-]*(://|\s*=)`)
-	secretInside = regexp.MustCompile(`(?is)://.*:.*@|(passw|secret|token)[\w.]*\s*=`)
+	address      = regexp.MustCompile(`^\s*(jdbc:)?[A-Za-z][\w+.-]*(://|\s*=)`)
+	secretInside = regexp.MustCompile(`(?is)://.*:.*@|(passw|pwd|secret|token)[\w.]*\s*=`)
 )
 
 // readSecret returns the content of an option's file less one newline at its end, which editors and echo put there. An empty
 // file is an error: it is more likely a mount that went wrong than an empty password.
 func readSecret(option, path string) (string, error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	if err != nil {
 		return "", fmt.Errorf("-%s: %w", option, err)
 	}

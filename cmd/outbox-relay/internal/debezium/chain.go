@@ -62,6 +62,11 @@ func (im *importer) readChain() bool {
 	if !fine {
 		return false
 	}
+	im.predicates = options.SplitList(im.connector.byKey["predicates"].value)
+	if max(len(options.SplitList(names)), len(im.predicates)) > maxTransforms {
+		im.fail(s.src, "more than %d transforms or predicates are not supported", maxTransforms)
+		return false
+	}
 	var described []string
 	routers := 0
 	for _, alias := range options.SplitList(names) {
@@ -78,11 +83,11 @@ func (im *importer) readChain() bool {
 	}
 	switch {
 	case routers > 1:
-		im.fail(s.src, "%d transforms are Event Routers; the relay has one", routers)
+		im.fail(s.src, "%d transforms are Event Routers; the relay supports one", routers)
 	case !ok:
-		im.fail(s.src, "there are no transforms, so no %s: the connector sends the changes of tables, not outbox events", routerClass)
+		im.fail(s.src, "no transforms are configured; without %s, the connector sends change events, not outbox events", routerClass)
 	case routers == 0:
-		im.fail(s.src, "no transform is %s, so these are not outbox events: there is %s", routerClass, strings.Join(described, ", "))
+		im.fail(s.src, "no transform is %s, so the connector does not send outbox events; found %s", routerClass, strings.Join(described, ", "))
 	}
 	return routers == 1
 }
@@ -138,9 +143,9 @@ func (im *importer) judgeBefore(l link) {
 	case l.name == "Filter" && len(unseen) > 0:
 		im.leaveOut(l.src, seen, "the transform "+l.alias+" drops its rows")
 	case l.name == "RegexRouter" && !im.connector.has("predicates"):
-		im.notice(l.src, "the transform %s renames topics before the router, which names those of events anew; ignored", l.alias)
+		im.notice(l.src, "the transform %s renames topics before the router, which overwrites the names; ignored", l.alias)
 	default:
-		im.refuse(l.src, nil, "the transform %s (%s) stands before the router and changes what it sees; the relay has no such step", l.alias, l.class)
+		im.refuse(l.src, nil, "the transform %s (%s) precedes the router and changes its input, which is not supported", l.alias, l.class)
 	}
 }
 
@@ -152,10 +157,10 @@ func (im *importer) judgeRouter(l link) {
 		return slices.Contains(beats, table)
 	})
 	if len(others) > 0 {
-		im.refuse(l.options.byKey["predicate"].src, []string{"table.include.list"}, "the predicate keeps %s from the router, so Debezium sends plain change events of it; the relay sends outbox events only. "+
-			"If those are not needed, leave it out of the list", strings.Join(others, ", "))
+		im.refuse(l.options.byKey["predicate"].src, []string{"table.include.list"}, "the predicate excludes %s from the router, so Debezium sends plain change events for it; the relay only sends outbox events. "+
+			"If you do not need them, remove the table from the list", strings.Join(others, ", "))
 	} else if len(unseen) > 0 {
-		im.leaveOut(l.src, unseen, "heartbeat.action.query writes it, and it is kept from the router")
+		im.leaveOut(l.src, unseen, "heartbeat.action.query writes it, and the predicate excludes it from the router")
 	}
 }
 
@@ -163,7 +168,7 @@ func (im *importer) judgeRouter(l link) {
 func (im *importer) judgeDecode(l link) {
 	for _, x := range []link{l, im.router} {
 		if s, ok := x.options.get("predicate"); ok {
-			im.refuse(s.src, []string{includeMessages}, "beside %s the relay knows no predicate: all messages are events that the lists of prefixes let through", l.name)
+			im.refuse(s.src, []string{includeMessages}, "predicates are not supported together with %s; select messages by their prefix instead", l.name)
 		}
 	}
 	included, _ := im.value(includeMessages)
@@ -189,8 +194,8 @@ func (im *importer) judgeAfter(l link) map[string]string {
 		im.notice(l.src, "the transform %s is ignored: %s", l.alias, unwrapReason)
 		return nil
 	case !known:
-		im.refuse(l.src, []string{router.TransformsOption}, "the transform %s (%s) changes records in a way that the relay does not know; it knows RegexRouter, DropHeaders and InsertHeader behind the router. "+
-			"If it is not needed, give the others", l.alias, l.class)
+		im.refuse(l.src, []string{router.TransformsOption}, "the transform %s (%s) is not supported; after the router, the relay supports RegexRouter, DropHeaders and InsertHeader. "+
+			"If you do not need it, list the remaining transforms", l.alias, l.class)
 		return nil
 	}
 	transform := map[string]string{"type": l.name}
@@ -198,7 +203,7 @@ func (im *importer) judgeAfter(l link) map[string]string {
 		if slices.Contains(names, s.key) {
 			value, err := im.resolve(s, groups(l.options.byKey["regex"].value))
 			if err != nil {
-				im.refuse(s.src, []string{router.TransformsOption}, "%v; write the value", err)
+				im.refuse(s.src, []string{router.TransformsOption}, "%v; write the value in the file", err)
 			}
 			transform[s.key] = javaTrim(value)
 		} else if !slices.Contains([]string{"type", "predicate", "negate", "plugin.version"}, s.key) {
@@ -236,7 +241,7 @@ func (im *importer) predicate(l link) (p *predicate, ok bool) {
 	name, class := "predicates."+javaTrim(s.value), ""
 	text := im.connector.byKey[name+".pattern"]
 	if class = im.connector.byKey[name+".type"].value; simpleName(strings.TrimSpace(class)) != "TopicNameMatches" || text.value == "" {
-		im.refuse(s.src, nil, "the predicate %s (%s) looks at records in a way that the relay does not know; it knows TopicNameMatches with a pattern", s.value, class)
+		im.refuse(s.src, nil, "the predicate %s (%s) is not supported; the relay supports TopicNameMatches with a pattern", s.value, class)
 		return nil, false
 	}
 	pattern, ok := im.logic(text)
@@ -260,7 +265,7 @@ func (im *importer) tablesSeenBy(l link) (seen, unseen []string, ok bool) {
 	}
 	prefix, known := im.value("topic.prefix")
 	if !known {
-		im.lacks("topic.prefix", setting{src: p.src}, errors.New("it is not set, and the predicate asks for topics that begin with it"))
+		im.lacks("topic.prefix", setting{src: p.src}, errors.New("it is not set, and the predicate matches topics that begin with it"))
 		return nil, nil, false
 	}
 	list, _ := im.value("table.include.list")
@@ -276,7 +281,7 @@ func (im *importer) tablesSeenBy(l link) (seen, unseen []string, ok bool) {
 		// The predicate cannot be evaluated for a pattern. If it separates heartbeats, the pattern is on the other side.
 		beats, found := im.separatedHeartbeatTables(l, p, prefix)
 		if !found {
-			im.refuse(p.src, []string{"table.include.list"}, "the predicate is about single tables, and table.include.list has patterns; list the outbox tables one by one")
+			im.refuse(p.src, []string{"table.include.list"}, "the predicate cannot be evaluated for the patterns in table.include.list; list the outbox tables by name")
 			return nil, nil, false
 		}
 		im.notice(p.src, "assuming that the predicate only separates heartbeats; every other table that matches %s is relayed", strings.Join(patterns, ","))

@@ -32,8 +32,8 @@ func TestChain(t *testing.T) {
 		{"group of the transform", chained("outbox,r", "r.type", "RegexRouter", "r.regex", "(?<a>.*)", "r.replacement", "${a}-x"), `[{"regex":"(?<a>.*)","replacement":"${a}-x","type":"RegexRouter"}]`},
 		{"unwrap", chained("outbox,u", "u.type", "io.debezium.transforms.ExtractNewRecordState", "u.drop.tombstones", "false"), "~the transform u is ignored"},
 		{"regex before the router", chained("r,outbox", regex...), "~renames topics before the router"},
-		{"other before the router", chained("d,outbox", "d.type", "DropHeaders", "d.headers", "a"), "!stands before the router"},
-		{"unknown class", chained("outbox,x", "x.type", "com.example.X"), "!the transform x (com.example.X) changes records"},
+		{"other before the router", chained("d,outbox", "d.type", "DropHeaders", "d.headers", "a"), "!precedes the router"},
+		{"unknown class", chained("outbox,x", "x.type", "com.example.X"), "!the transform x (com.example.X) is not supported"},
 		{"no type", chained("outbox,x"), "!the transform x has no transforms.x.type"},
 		{"two routers", chained("outbox,o", "o.type", "EventRouter"), "!2 transforms are Event Routers"},
 		{"MongoDB's router", chained("o", "o.type", "io.debezium.connector.mongodb.transforms.outbox.MongoEventRouter"), "!no transform is io.debezium.transforms.outbox.EventRouter"},
@@ -58,17 +58,17 @@ func TestPredicates(t *testing.T) {
 	for _, test := range []struct{ name, config, want string }{
 		{"selects the table", predicate(`app\.public\.outbox`), ""},
 		{"anchors", predicate(`^app\.public\.outbox$`), ""},
-		{"a part is not enough", predicate(`app\.public`), "keeps public.outbox from the router"},
+		{"a part is not enough", predicate(`app\.public`), "excludes public.outbox from the router"},
 		{"negated", predicate("heartbeat", "transforms.outbox.negate", "true"), ""},
-		{"negated, and selects the table", predicate(".*outbox", "transforms.outbox.negate", "true"), "keeps public.outbox from the router"},
-		{"one of two", predicate(`app\.public\.outbox`, "table.include.list", `public\.outbox,public.other`), "keeps public.other from the router"},
+		{"negated, and selects the table", predicate(".*outbox", "transforms.outbox.negate", "true"), "excludes public.outbox from the router"},
+		{"one of two", predicate(`app\.public\.outbox`, "table.include.list", `public\.outbox,public.other`), "excludes public.other from the router"},
 		{"replaced characters", predicate("app.my_schema.outbox", "table.include.list", "my schema.outbox"), ""},
-		{"tables by pattern", predicate("x", "table.include.list", `.*\.outbox`), "table.include.list has patterns"},
+		{"tables by pattern", predicate("x", "table.include.list", `.*\.outbox`), "the patterns in table.include.list"},
 		{"bad pattern", predicate("("), "regular expression"},
-		{"another predicate", predicate("x", "predicates.p.type", transforms+"predicates.RecordIsTombstone"), "looks at records in a way"},
+		{"another predicate", predicate("x", "predicates.p.type", transforms+"predicates.RecordIsTombstone"), "supports TopicNameMatches"},
 		{"before the router, other topics", predicate(`app\.public\.outbox`, "predicates", "p,q", "predicates.q.type", "TopicNameMatches", "predicates.q.pattern", "heartbeat",
 			"transforms", "x,outbox", "transforms.x.type", "com.example.X", "transforms.x.predicate", "q"), ""},
-		{"before the router, outbox topics", predicate(`app\.public\.outbox`, "transforms", "x,outbox", "transforms.x.type", "com.example.X", "transforms.x.predicate", "p"), "stands before the router"},
+		{"before the router, outbox topics", predicate(`app\.public\.outbox`, "transforms", "x,outbox", "transforms.x.type", "com.example.X", "transforms.x.predicate", "p"), "precedes the router"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -110,9 +110,9 @@ func TestMessages(t *testing.T) {
 		{name: "no lists", options: decode, flags: []string{included, ".*", excluded, "(unset)"}},
 		{name: "included", options: append(decode, included, "a, b.*", excluded, ""), flags: []string{included, "a, b.*", excluded, ""}},
 		{name: "excluded", options: append(decode, excluded, "x"), flags: []string{included, "(unset)", excluded, "x"}},
-		{name: "with a predicate", options: append(decode, "transforms.d.predicate", "p"), says: "!the relay knows no predicate"},
-		{name: "behind the router", config: chained("outbox,d", "d.type", decodeClass), says: "!changes records in a way that the relay does not know"},
-		{name: "not in the chain", options: []string{included, "outbox"}, flags: []string{included, "(unset)"}, says: "~the relay does not send them, unless"},
+		{name: "with a predicate", options: append(decode, "transforms.d.predicate", "p"), says: "!predicates are not supported"},
+		{name: "behind the router", config: chained("outbox,d", "d.type", decodeClass), says: "!is not supported; after the router"},
+		{name: "not in the chain", options: []string{included, "outbox"}, flags: []string{included, "(unset)"}, says: "~the relay only sends them if"},
 	})
 }
 

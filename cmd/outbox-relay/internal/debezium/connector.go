@@ -19,10 +19,10 @@ func (im *importer) checkClass() {
 	switch strings.TrimSpace(class) {
 	case "io.debezium.connector.postgresql.PostgresConnector", "PostgresConnector", "Postgres":
 	case "PostgresCdcSource", "PostgresCdcSourceV2":
-		im.notice(s.src, "Confluent Cloud's name for Debezium's connector; options of its own are listed as ignored")
+		im.notice(s.src, "Confluent Cloud's managed Debezium connector; its Cloud-specific options are not imported")
 	default:
 		if ok {
-			im.fail(s.src, "%s is not Debezium's connector for PostgreSQL (io.debezium.connector.postgresql.PostgresConnector)", class)
+			im.fail(s.src, "%s is not Debezium's PostgreSQL connector (io.debezium.connector.postgresql.PostgresConnector)", class)
 		}
 	}
 }
@@ -48,15 +48,15 @@ func (im *importer) readKey(s setting) {
 	family, rest, _ := strings.Cut(s.key, ".")
 	name, _, _ := strings.Cut(rest, ".")
 	producer, overrides := strings.CutPrefix(s.key, "producer.override.")
-	predicates := options.SplitList(im.connector.byKey["predicates"].value)
 	switch o := im.find(s.key, Connector, Connect); {
-	case isSide(family) && name == "converter", family == "predicates" && slices.Contains(predicates, name),
+	case isSide(family) && name == "converter", family == "predicates" && slices.Contains(im.predicates, name),
 		family == "transforms" && slices.ContainsFunc(im.chain, func(l link) bool { return l.alias == name }):
 	case overrides:
 		s.key = producer
 		im.producer.set(s)
 	case o != nil:
 		im.apply(o, s)
+	case im.readDriverProperty(s):
 	default:
 		im.ignore(s, "")
 	}
@@ -65,7 +65,7 @@ func (im *importer) readKey(s setting) {
 // setDefaults makes flags of Debezium's defaults where the relay's are others.
 func (im *importer) setDefaults() {
 	if !im.connector.has("table.include.list") && !im.given("table.include.list") && im.flags["table.include.list"].Name == "" {
-		im.notice(options.Source{}, "there is no table.include.list: Debezium captures every table that the other lists leave, and so does the relay; each must be an outbox table")
+		im.notice(options.Source{}, "table.include.list is not set, so the relay, like Debezium, captures every table that is not excluded; each must be an outbox table")
 	}
 	for _, o := range im.table {
 		if o.Scope == Connector && o.Default != "" && o.Flag != noFlag {
@@ -74,11 +74,11 @@ func (im *importer) setDefaults() {
 	}
 	im.setDefault("publication.publish.updates", "true", "Debezium")
 	if !im.connector.has("plugin.name") && !im.given("slot.name") {
-		im.notice(options.Source{}, "there is no plugin.name, and Debezium's default is decoderbufs: a slot made for it cannot be taken over, because the relay reads pgoutput. "+
-			"The relay says so at start; then let Debezium drain the slot, and set -slot.name to a new one")
+		im.notice(options.Source{}, "plugin.name is not set and defaults to decoderbufs, but the relay can only take over a pgoutput slot. "+
+			"If startup reports this, let Debezium drain the slot, then set -slot.name to a new name")
 	}
 	if !im.connector.has("connector.class") {
-		im.notice(options.Source{}, "there is no connector.class; taken for the connector for PostgreSQL")
+		im.notice(options.Source{}, "connector.class is not set; assuming the PostgreSQL connector")
 	}
 }
 
@@ -86,8 +86,8 @@ func (im *importer) setDefaults() {
 func (im *importer) readPlugin(_ *Option, s setting) {
 	plugin, ok := im.logic(s)
 	if plugin = strings.ToLower(strings.TrimSpace(plugin)); ok && plugin != "pgoutput" {
-		im.refuse(s.src, []string{"slot.name"}, "the slot is made for %s, and PostgreSQL lets nobody read it as pgoutput, which is all the relay knows. "+
-			"Let Debezium drain the slot, and name a new one", plugin)
+		im.refuse(s.src, []string{"slot.name"}, "the slot uses the plugin %s, but the relay only supports pgoutput. "+
+			"Let Debezium drain the slot, then use a new one", plugin)
 	}
 }
 
@@ -130,7 +130,7 @@ func (im *importer) leaveOut(src options.Source, tables []string, why string) {
 		rest[i] = excludeTables(rest[i], tables)
 	}
 	if !slices.Equal(rest, patterns) {
-		im.notice(src, "%s has no outbox events, and is left out of table.include.list: %s", strings.Join(tables, ", "), why)
+		im.notice(src, "%s has no outbox events, and was removed from table.include.list: %s", strings.Join(tables, ", "), why)
 		im.setFlag("table.include.list", strings.Join(rest, ","), list.Source)
 	}
 }
@@ -140,10 +140,10 @@ func (im *importer) readSkipped(_ *Option, s setting) {
 	value, _ := im.logic(s)
 	operations := options.SplitList(value)
 	if slices.Contains(operations, "c") {
-		im.refuse(s.src, nil, "it skips inserts, which are all that the router routes")
+		im.refuse(s.src, nil, "it skips inserts, so no event would be sent")
 	}
 	if slices.Contains(operations, "r") && im.snapshots() {
-		im.refuse(s.src, []string{"snapshot.mode"}, "it skips the rows of snapshots, and the relay's snapshot sends them; no_data takes none")
+		im.refuse(s.src, []string{"snapshot.mode"}, "it skips snapshot rows, which the relay would send; snapshot.mode=no_data disables the snapshot")
 	}
 	im.skipsUpdates = slices.Contains(operations, "u")
 }
@@ -203,9 +203,9 @@ func (im *importer) readTolerance(o *Option, s setting) {
 	if !im.is(o.Name, "all") {
 		return
 	}
-	im.notice(s.src, "Connect drops what cannot be routed, converted or sent; the relay drops nothing, and sends it to %s", deadLetters)
+	im.notice(s.src, "Connect drops undeliverable events; the relay sends them to %s instead", deadLetters)
 	if !im.connector.has(deadLetters) && !im.given(o.Name) {
-		im.lacks(deadLetters, setting{src: s.src}, errors.New("all needs a topic for the events that can never be sent, which Connect would lose; -errors.tolerance=none stops at them"))
+		im.lacks(deadLetters, setting{src: s.src}, errors.New("errors.tolerance=all requires a dead-letter topic, because the relay never drops events; -errors.tolerance=none stops at an undeliverable event instead"))
 	}
 }
 
@@ -214,7 +214,7 @@ func (im *importer) readDeadLetters(o *Option, s setting) {
 	if im.is("errors.tolerance", "all") {
 		im.emit(o, s)
 	} else if o.Name == deadLetters {
-		im.ignore(s, "Connect has dead letters for sink connectors only, and with errors.tolerance=none a row that cannot be sent stops the connector, and the relay")
+		im.ignore(s, "Connect only has dead-letter topics for sink connectors; with errors.tolerance=none, an undeliverable event stops both the connector and the relay")
 	}
 }
 
@@ -249,7 +249,7 @@ func groups(regex string) func(string) bool {
 // readOpInvalid takes over what updates do, unless they never come so far.
 func (im *importer) readOpInvalid(o *Option, s setting) {
 	if im.skipsUpdates {
-		im.notice(s.src, "skipped.operations keeps updates from the router, so this has no effect in Debezium; the relay logs updates and drops them")
+		im.notice(s.src, "has no effect, because skipped.operations filters out updates; the relay logs and skips them")
 		return
 	}
 	im.emit(o, s)
@@ -265,7 +265,7 @@ func (im *importer) readMessages(o *Option, s setting) {
 	if im.decoding {
 		im.emit(o, s)
 	} else if s.value != "" && o.Name == includeMessages {
-		im.notice(s.src, "records of pg_logical_emit_message go to the topic <topic.prefix>.message; the relay does not send them, unless %s stands before the router", simpleName(decodeClass))
+		im.notice(s.src, "Debezium sends pg_logical_emit_message messages to <topic.prefix>.message; the relay only sends them if %s precedes the router", simpleName(decodeClass))
 	}
 }
 
@@ -280,7 +280,7 @@ func (im *importer) checkPrefix() {
 	case strings.Contains(strings.ToLower(placement), ":envelope"):
 		where = "the envelope's schema"
 	case im.is("extended.headers.enabled", "true"):
-		where = "the header __debezium.context.connectorLogicalName of each record, unless -extended.headers.enabled=false turns these headers off"
+		where = "the header __debezium.context.connectorLogicalName of each record, unless -extended.headers.enabled=false disables these headers"
 	default:
 		return
 	}

@@ -33,24 +33,24 @@ var formats = map[string]string{"json": "json", "jsonbytearray": "json", "simple
 
 // formatOf returns the converter behind a format of Debezium Server, or why there is none.
 func formatOf(word string) (short, reason string) {
-	return formats[strings.TrimSpace(word)], "the relay has the formats json, jsonbytearray, simplestring and binary"
+	return formats[strings.TrimSpace(word)], "unsupported format; the relay supports json, jsonbytearray, simplestring and binary"
 }
 
 // foreignClasses are reasons for classes that are known and not to be had, by a part of their names.
 var foreignClasses = []struct{ part, reason string }{
-	{"io.debezium.converters.CloudEventsConverter", "CloudEvents are not made by the relay"},
-	{"io.debezium.converters.ByteArrayConverter", "it hands bytea columns to its delegate; what works with bytea is BinaryDataConverter (binary) or Kafka's own ByteArrayConverter (bytearray)"},
-	{"Serializer", "a producer's serializer is not a converter: Connect does not start with it"},
-	{"apicurio", "it puts a schema's id where Apicurio's own clients alone look for it; what works with its registry is " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v6"},
-	{"Protobuf", "Protobuf is not written by the relay; " + instead}, {"JsonSchema", "JSON Schema is not written by the relay; " + instead},
-	{"schemaregistry", "it is for a registry that the relay does not know; " + instead}, {"Avro", "the relay does not know this class; " + instead},
+	{"io.debezium.converters.CloudEventsConverter", "CloudEvents are not supported"},
+	{"io.debezium.converters.ByteArrayConverter", "it passes bytea columns to its delegate; for bytea, use BinaryDataConverter (binary) or Kafka's own ByteArrayConverter (bytearray)"},
+	{"Serializer", "this is a producer serializer, not a converter; Connect would not start with it"},
+	{"apicurio", "Apicurio's wire format is not supported; with its registry, use " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v6"},
+	{"Protobuf", "Protobuf is not supported; " + instead}, {"JsonSchema", "JSON Schema is not supported; " + instead},
+	{"schemaregistry", "this registry is not supported; " + instead}, {"Avro", "unsupported converter class; " + instead},
 }
 
-const instead = "what works with a schema registry is " + avroConverter + ", with Confluent's registry or one that has its interface"
+const instead = "for a schema registry, use " + avroConverter + " with a Confluent-compatible registry"
 
 // ConverterName returns the short name of a converter's class, or the text itself if it is no class that the relay has.
 func ConverterName(text string) string {
-	if short, ok := classes[strings.TrimSpace(text)]; ok {
+	if short, _ := converterOf(text); short != "" {
 		return short
 	}
 	return text
@@ -78,10 +78,10 @@ func converterOf(class string) (short, reason string) {
 	}
 	for name := range classes {
 		if simpleName(name) == simpleName(class) {
-			return "", "there is no such class; did you mean " + name + "?"
+			return "", "unknown class; did you mean " + name + "?"
 		}
 	}
-	return "", "the relay does not know this class"
+	return "", "unsupported converter class"
 }
 
 // readConverters decides how keys, values and headers become bytes.
@@ -111,7 +111,7 @@ func (im *importer) readConverter(side string) bool {
 		return true
 	}
 	for s := range own.each {
-		im.ignore(s, "without "+name+" beside it Connect does not read it: the worker's converter has the worker's options")
+		im.ignore(s, "Connect ignores it unless the connector also sets "+name)
 	}
 	if class, ok := im.worker.get(name); ok {
 		im.converter(side, class, im.worker.under(name+"."))
@@ -122,16 +122,16 @@ func (im *importer) readConverter(side string) bool {
 	}
 	im.setDefault(name, "simple", "Kafka Connect")
 	if len(im.worker.keys) == 0 && !im.given(name) {
-		im.notice(options.Source{}, "header.converter is not set: Connect's default, simple, is taken; a worker may have another, which its file would tell")
+		im.notice(options.Source{}, "header.converter is not set; using Connect's default, simple. If the worker overrides it, add the worker's file with -config")
 	}
 	return true
 }
 
 // refuseMissing says what decides where the worker does in Connect, and what the usual worker has.
 func (im *importer) refuseMissing(names []string) {
-	im.fail(options.Source{}, "%s: not in the configuration, so the Kafka Connect worker decides, which is not known here. "+
-		"The image debezium/connect has JsonConverter with schemas, unless its variables KEY_CONVERTER and VALUE_CONVERTER say otherwise: for that, add -%s=json. "+
-		"Else give the worker's properties, or the compose file that starts it, by a second -config", strings.Join(names, " and "), strings.Join(names, "=json -"))
+	im.fail(options.Source{}, "%s: not set, so the connector inherits it from the Kafka Connect worker, whose configuration is missing. "+
+		"The debezium/connect image defaults to JsonConverter with schemas (see KEY_CONVERTER and VALUE_CONVERTER); to match that, add -%s=json. "+
+		"Otherwise pass the worker's properties or compose file with a second -config", strings.Join(names, " and "), strings.Join(names, "=json -"))
 }
 
 // converter makes the flags of one converter.
@@ -150,7 +150,7 @@ func (im *importer) converter(side string, class setting, own *layer) {
 	}
 	short, reason := known(value)
 	if side == "header" && (short == "bytearray" || short == "binary") {
-		short, reason = "", "for headers it takes bytea only, and fails on any other, such as those of __debezium.context"
+		short, reason = "", "as a header converter it only accepts bytea, and fails on other headers such as __debezium.context.*"
 	}
 	if short == "" {
 		im.refuse(class.src, []string{flag}, "%s: %s", value, reason)
@@ -164,6 +164,7 @@ func (im *importer) converter(side string, class setting, own *layer) {
 func (im *importer) converterOptions(side string, own *layer) {
 	short, _ := im.value(side + ".converter")
 	prefix := side + ".converter."
+	own = canonicalRegistryKeys(own)
 	for s := range own.each {
 		o := im.find(s.key, Converter)
 		switch {
@@ -171,13 +172,19 @@ func (im *importer) converterOptions(side string, own *layer) {
 		case o == nil:
 			im.ignore(s, "")
 		case short == "" || !o.isFor(side):
+		case o.Of != "" && o.Of != short && o.Status != Honored: // This converter does not read it.
 		case o.Status != Honored:
 			im.judge(o, s)
+		case o.Flag == noFlag:
 		case o.Of == short: // many configurations set schemas.enable for converters that have no schemas
 			honored := *o
 			honored.Flag = prefix + o.flag()
 			im.apply(&honored, s)
 		}
+	}
+	if short == "avro" {
+		im.readRequestHeaders(prefix, own)
+		im.readInheritedCredentials(prefix, own)
 	}
 	if short == "json" {
 		im.setDefault(prefix+"schemas.enable", "true", "Kafka Connect")
@@ -199,7 +206,7 @@ func (im *importer) readDelegate(o *Option, s setting) {
 	}
 	short, reason := converterOf(value)
 	if short == "binary" || short == "bytearray" {
-		short, reason = "", "it cannot stand behind BinaryDataConverter"
+		short, reason = "", "it cannot be the delegate of BinaryDataConverter"
 	}
 	if short == "" {
 		im.refuse(s.src, []string{o.flag()}, "%s: %s", value, reason)

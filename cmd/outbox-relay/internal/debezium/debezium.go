@@ -32,6 +32,8 @@ type Input struct {
 	// Given is what a stronger source than the configuration gives for an option of outbox-relay. It counts wherever
 	// the import looks at that option, and settles what would be refused about it.
 	Given func(option string) (value string, given bool)
+	// IsOption recognizes the options of outbox-relay. It may be nil.
+	IsOption func(name string) bool
 	// Connector chooses one of several connectors.
 	Connector string
 	// Ignore are keys that are read as if they were not there, because the operator says that nobody needs them.
@@ -42,6 +44,7 @@ type Input struct {
 type Result struct {
 	Flags    []options.Assignment // by name; none that a stronger source gives
 	Notices  []string             // what the operator should know; the relay can run
+	Warnings []string             // where the relay behaves differently in a way that may matter
 	Ignored  []string             // keys that Debezium would ignore too, with what may be meant by them
 	Refusals []error              // why the configuration cannot be taken as it is, each with the place and what settles it
 }
@@ -75,9 +78,10 @@ type importer struct {
 
 	server       bool   // the configuration is Debezium Server's
 	chain        []link // the transforms
-	router       link   // the Event Router among them
-	decoding     bool   // messages of pg_logical_emit_message are events
-	skipsUpdates bool   // they never reach the router
+	predicates   []string
+	router       link // the Event Router among them
+	decoding     bool // messages of pg_logical_emit_message are events
+	skipsUpdates bool // they never reach the router
 }
 
 // run does the whole work in the order in which one step needs another.
@@ -96,6 +100,7 @@ func (im *importer) run() {
 	im.judgeChain()
 	im.routeHeartbeats()
 	im.checkPrefix()
+	im.readExactlyOnce()
 }
 
 // defaultOf is the source of what somebody takes if nothing is said.
@@ -115,15 +120,32 @@ func (im *importer) notice(src options.Source, format string, args ...any) {
 	im.Notices = append(im.Notices, located(src, fmt.Sprintf(format, args...)))
 }
 
+func (im *importer) warn(src options.Source, format string, args ...any) {
+	im.Warnings = append(im.Warnings, located(src, fmt.Sprintf(format, args...)))
+}
+
 // ignore lists a key that Debezium does not read either, with the reason or what may be meant by it.
 func (im *importer) ignore(s setting, why string) {
 	text := s.src.String()
 	if why != "" {
 		text += ": " + why
-	} else if nearest := options.Nearest(s.src.Key, im.spellings()); nearest != "" {
-		text += "; did you mean " + nearest + "?"
+	} else if len(im.Ignored) < maxSuggestions {
+		text += im.suggest(s.src.Key)
 	}
 	im.Ignored = append(im.Ignored, text)
+}
+
+// suggest says what an unknown key may have been meant to do.
+func (im *importer) suggest(key string) string {
+	switch nearest := options.Nearest(key, im.spellings()); {
+	case nearest == key:
+		return ": it belongs in the connector's configuration, not the worker's"
+	case !im.server && im.in.IsOption != nil && im.in.IsOption(key):
+		return ": it has no effect in this file; to apply it, set -" + key + " or use a separate -config file"
+	case nearest != "":
+		return "; did you mean " + nearest + "?"
+	}
+	return ""
 }
 
 // refuse notes a refusal that each of the flags settles. Without one, leaving the key out does.
@@ -133,7 +155,7 @@ func (im *importer) refuse(src options.Source, flags []string, format string, ar
 	case slices.ContainsFunc(flags, im.settled):
 		return
 	case len(flags) > 0:
-		reason += ". To go on, set -" + strings.Join(flags, " or -")
+		reason += ". To continue, set -" + strings.Join(flags, " or -")
 	case src.Key != "":
 		reason += ". If you do not need it, add -config.ignore=" + src.Key
 	}
@@ -184,14 +206,14 @@ func (im *importer) lacks(flag string, s setting, err error) {
 		return
 	}
 	instead := flag
-	if flag == "database.password" { // on the command line ps would show it
+	if isSecretKey(flag) && !strings.HasSuffix(flag, "request.headers") { // on the command line ps would show it
 		instead += ".file"
 	}
 	if isSecretKey(flag) && !onePlaceholder.MatchString(s.value) {
 		s.value = "" // what stands around the placeholder may be a part of the secret
 	}
 	reason := strings.ReplaceAll(err.Error(), "\n", ", ")
-	im.flags[flag] = options.Assignment{Name: flag, Text: s.value, Source: s.src, Lacks: fmt.Errorf("%s; otherwise give -%s", reason, instead)}
+	im.flags[flag] = options.Assignment{Name: flag, Text: s.value, Source: s.src, Lacks: fmt.Errorf("%s; otherwise set -%s", reason, instead)}
 }
 
 // value is what an option comes to; ok is false if it is not set or not known.
@@ -219,14 +241,14 @@ func (im *importer) resolve(s setting, keep func(string) bool) (string, error) {
 		return "", err
 	}
 	if m := unfilled(value, isSecretKey(s.key)); m != "" {
-		return "", fmt.Errorf("%s is a template's mark that nobody has filled in", m)
+		return "", fmt.Errorf("%s is a template placeholder that was not substituted", m)
 	}
 	return value, nil
 }
 
 // isSecretKey reports whether the value of a key may not be shown.
 func isSecretKey(key string) bool {
-	for _, end := range []string{"password", "sasl.jaas.config", "client.secret", "ssl.keystore.key", "auth.user.info", "auth.token"} {
+	for _, end := range []string{"password", "sasl.jaas.config", "client.secret", "ssl.keystore.key", "auth.user.info", "auth.token", "request.headers"} {
 		if strings.HasSuffix(key, end) {
 			return true
 		}
@@ -238,7 +260,7 @@ func isSecretKey(key string) bool {
 func (im *importer) logic(s setting, flags ...string) (string, bool) {
 	value, err := im.resolve(s, nil)
 	if err != nil {
-		im.refuse(s.src, flags, "%v; write the value", err)
+		im.refuse(s.src, flags, "%v; write the value in the file", err)
 	}
 	return value, err == nil
 }

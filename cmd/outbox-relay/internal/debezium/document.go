@@ -2,7 +2,6 @@ package debezium
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,11 +15,10 @@ import (
 )
 
 var (
-	errTooLarge = errors.New("nested too deeply")
-	errTemplate = errors.New("it looks like a template that has not been rendered; give what the template makes (helm template)")
-	errTree     = errors.New("a tree of Debezium Server's options, which are read as properties or variables; give application.properties, which Debezium's operator puts into a ConfigMap")
-	errNothing  = errors.New("no connector's configuration is in it; GET /connectors/NAME of Kafka Connect answers with one")
-	errComment  = errors.New("a semicolon begins no comment in a properties file: Java reads a key there, and none of the options behind it; take the semicolons away, or write #")
+	errTemplate = errors.New("this looks like a template that has not been rendered; pass the output of helm template")
+	errTree     = errors.New("nested Debezium Server options are not supported; pass application.properties, which Debezium's operator stores in a ConfigMap")
+	errNothing  = errors.New("no connector configuration found; export one from Kafka Connect with GET /connectors/NAME, or write the relay's own options as name=value")
+	errComment  = errors.New("a semicolon does not start a comment in a properties file, so Java reads it as part of a key; remove it, or use #")
 )
 
 // syntax is how a file is written.
@@ -44,7 +42,8 @@ func syntaxOf(content []byte) syntax {
 		line = bytes.TrimSpace(line)
 		switch {
 		case comment.Match(line):
-		case line[0] == '{' && !bytes.HasPrefix(line, []byte("{{")), line[0] == '[':
+		case line[0] == '{' && !bytes.HasPrefix(line, []byte("{{")), line[0] == '[',
+			bytes.HasPrefix(line, []byte("/*")), bytes.HasPrefix(line, []byte("//")) && bytes.Contains(content, []byte(`":`)):
 			return jsonSyntax
 		case line[0] == ';', bytes.HasPrefix(line, []byte("export ")), assignment.Match(line):
 			return propertiesSyntax
@@ -53,26 +52,6 @@ func syntaxOf(content []byte) syntax {
 		}
 	}
 	return propertiesSyntax
-}
-
-// sharedKeys are a connector's, and outbox-relay's own.
-var sharedKeys = []string{"database.hostname", "table.include.list"}
-
-// Claims reports whether the content is a configuration that Import reads, and not outbox-relay's own name=value lines.
-// JSON and YAML always are; properties are if one of them is somebody else's.
-func Claims(content []byte) bool {
-	if syntaxOf(content) != propertiesSyntax {
-		return true
-	}
-	for line := range bytes.Lines(content) {
-		line = bytes.TrimLeft(line, "; \t")
-		text := strings.TrimPrefix(string(line), "export ")
-		end := keyEnd(text)
-		if key := text[:end]; !slices.Contains(sharedKeys, key) && ownerOf(setting{key: key, value: text[end:]}) != nobody {
-			return true
-		}
-	}
-	return false
 }
 
 func (f *finder) fail(err error) {
@@ -93,11 +72,14 @@ func (f *finder) read(content []byte, offset int) {
 		f.take("", settings)
 		return
 	case jsonSyntax:
-		var err error
-		if content, err = flow(content); err != nil {
+		doc, err := parseJSON(content)
+		if err != nil {
 			f.fail(err)
 			return
 		}
+		f.shift(doc, offset)
+		f.walk(doc, "")
+		return
 	}
 	for dec := yaml.NewDecoder(bytes.NewReader(content)); ; {
 		var doc yaml.Node
@@ -109,10 +91,14 @@ func (f *finder) read(content []byte, offset int) {
 			f.fail(errTemplate)
 			return
 		case err != nil:
-			f.fail(fmt.Errorf("%snot valid YAML", yamlLine.FindString(err.Error()))) // the rest may quote a secret
+			f.fail(fmt.Errorf("%sinvalid YAML; check its indentation and quotes", yamlLine.FindString(err.Error()))) // the rest may quote a secret
 			return
 		}
 		f.shift(&doc, offset)
+		if err := f.checkLimits(&doc, 0, 0); err != nil {
+			f.fail(err)
+			return
+		}
 		f.walk(&doc, "")
 	}
 }
@@ -130,15 +116,6 @@ func (f *finder) shift(n *yaml.Node, offset int) {
 	}
 }
 
-// flow checks JSON, and makes of it what YAML's flow style is: blanks for tabs, which are in no text of JSON.
-func flow(content []byte) ([]byte, error) {
-	var syntax *json.SyntaxError
-	if err := json.Unmarshal(content, new(json.RawMessage)); errors.As(err, &syntax) {
-		return nil, fmt.Errorf("line %d: not valid JSON", 1+bytes.Count(content[:min(int(syntax.Offset), len(content))], []byte("\n")))
-	}
-	return bytes.ReplaceAll(content, []byte("\t"), []byte(" ")), nil
-}
-
 // field is a key of a map with its value.
 type field struct {
 	name  string
@@ -150,20 +127,22 @@ type field struct {
 type fields []field
 
 // fields reads a map; of anything else there are none. What it takes over by << is weaker than its own, so it comes first.
-func (f *finder) fields(n *yaml.Node) fields {
-	if f.visited++; n.Kind != yaml.MappingNode || f.visited > maxVisited {
-		return nil
+func (f *finder) fields(n *yaml.Node) fields { return f.appendFields(nil, n) }
+
+func (f *finder) appendFields(out fields, n *yaml.Node) fields {
+	if n.Kind != yaml.MappingNode {
+		return out
 	}
-	var out, own fields
+	var own fields
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], target(n.Content[i+1])
 		switch {
 		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
-			for _, item := range value.Content { // the first is the strongest
-				out = append(f.fields(target(item)), out...)
+			for _, item := range slices.Backward(value.Content) { // the first is the strongest
+				out = f.appendFields(out, target(item))
 			}
 		case key.Tag == "!!merge":
-			out = append(out, f.fields(value)...)
+			out = f.appendFields(out, value)
 		case key.Kind != yaml.ScalarNode:
 			f.fail(errTemplate)
 		default:
@@ -204,7 +183,7 @@ func (f *finder) source(line int, key string) options.Source {
 }
 
 // notScalar is why the value of a map or list is missing.
-const notScalar = "an option's value is a word or a number, not a map or a list"
+const notScalar = "the value must be a string or a number, not a map or a list"
 
 // settings are the keys of a map with their words and numbers.
 func (f *finder) settings(fields fields) []setting {

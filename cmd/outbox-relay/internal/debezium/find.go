@@ -64,15 +64,13 @@ func (p *part) routes() bool {
 
 // finder looks for parts in one file.
 type finder struct {
-	file    string
-	names   *placeholders
-	parts   []part
-	err     error // the first that kept something from being read
-	visited int
-}
+	file  string
+	names *placeholders
+	parts []part
+	err   error // the first that kept something from being read
 
-// maxVisited bounds a YAML document with its aliases followed: a file of a few hundred bytes can stand for billions.
-const maxVisited = 200_000
+	expansion int // see maxExpansion
+}
 
 // take keeps a map if it configures somebody. Variables are taken by the option that each stands for.
 func (f *finder) take(name string, settings []setting) bool {
@@ -143,10 +141,6 @@ func imageDefaults(variables []setting) []setting {
 
 // walk looks at a value and all that is below it. name is what the things around it call it.
 func (f *finder) walk(n *yaml.Node, name string) {
-	if f.visited++; f.visited > maxVisited {
-		f.fail(errTooLarge)
-		return
-	}
 	switch n.Kind {
 	case yaml.AliasNode:
 		f.walk(n.Alias, name)
@@ -224,20 +218,24 @@ func (f *finder) valueFrom(n *yaml.Node, variable string) string {
 	if n.Kind != yaml.MappingNode {
 		return ""
 	}
-	where := "made by Kubernetes"
+	where := "supplied by Kubernetes"
 	for _, kind := range []struct{ field, what string }{{"secretKeyRef", "secret"}, {"configMapKeyRef", "ConfigMap"}} {
 		if ref := f.fields(f.fields(n).get(kind.field)); len(ref) > 0 {
 			where = "in the Kubernetes " + kind.what + " " + ref.text("name") + ", key " + ref.text("key")
 		}
 	}
-	return "the value is " + where + "; give the variable " + variable + " to the relay's container too"
+	return "the value is " + where + "; set the variable " + variable + " in the relay's container too"
 }
 
 // embedded reads a file that stands within another as text, as a ConfigMap has it. What cannot be read is some other
 // text.
 func (f *finder) embedded(n *yaml.Node) {
 	text := strings.TrimSpace(n.Value)
-	if !strings.Contains(text, "\n") && !strings.HasPrefix(text, "{") || !Claims([]byte(text)) {
+	if !strings.Contains(text, "\n") && !strings.HasPrefix(text, "{") || !mayBeEmbedded([]byte(text)) {
+		return
+	}
+	if f.expansion += len(text); f.expansion > maxExpansion {
+		f.fail(fmt.Errorf("line %d: %w", n.Line, errExpansion))
 		return
 	}
 	before := f.err

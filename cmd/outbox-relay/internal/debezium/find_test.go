@@ -40,7 +40,7 @@ func TestForms(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			if !debezium.Claims([]byte(test.content)) {
+			if !imports([]byte(test.content)) {
 				t.Error("not detected")
 			}
 			res := debezium.Import(files(test.content))
@@ -79,7 +79,7 @@ func TestServerForms(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			if !debezium.Claims([]byte(test.content)) {
+			if !imports([]byte(test.content)) {
 				t.Error("not detected")
 			}
 			res := debezium.Import(files(test.content))
@@ -110,12 +110,12 @@ func TestNotDetected(t *testing.T) {
 	t.Parallel()
 	for _, content := range []string{"", "slot.name=s\ntable.include.list=public.outbox\ndatabase.hostname=db\n-key.converter=json\ntransforms.after=DropHeaders(headers=id)\n", "# a comment\ndebezium.server=true\ndebezium.compatibility=3.1\n",
 		"database.url=postgres://u@h/d?a: b\nbootstrap.servers=k:9092\n"} {
-		if debezium.Claims([]byte(content)) {
+		if imports([]byte(content)) {
 			t.Errorf("detected: %q", content)
 		}
 	}
 	for _, content := range []string{"bootstrap.servers=k:9092\nkey.converter=org.apache.kafka.connect.json.JsonConverter\n", "plugin.path=/x\n", "{", "a:\n  b: c\n"} {
-		if !debezium.Claims([]byte(content)) {
+		if !imports([]byte(content)) {
 			t.Errorf("not detected: %q", content)
 		}
 	}
@@ -129,22 +129,22 @@ func TestUnreadable(t *testing.T) {
 		bomb += string(c) + ": &" + string(c) + " [" + strings.Repeat("*"+string(c-1)+",", 9) + "*" + string(c-1) + "]\n"
 	}
 	tests := []struct{ name, content, want string }{
-		{"broken JSON", "{\"a\": 1,\n\"hunter2\" 2}", "line 2: not valid JSON"},
-		{"JSON that is not UTF-8", "{\"connector.class\": \"hunter2\xe4\"}", "not valid YAML"},
-		{"JSON that ends", `{"connector.class": "hunter2`, "not valid JSON"},
-		{"something behind", `{"a":1} hunter2`, "not valid JSON"},
-		{"broken YAML", "a:\n  - hunter2\n b: {", "not valid YAML"},
-		{"YAML bomb", bomb, "nested too deeply"},
+		{"broken JSON", "{\"a\": 1,\n\"hunter2\" 2}", "line 2: invalid JSON"},
+		{"JSON that is not UTF-8", "{\"connector.class\": \"hunter2\xe4\"}", "not UTF-8"},
+		{"JSON that ends", `{"connector.class": "hunter2`, "invalid JSON"},
+		{"something behind", `{"a":1} hunter2`, "invalid JSON"},
+		{"broken YAML", "a:\n  - hunter2\n b: {", "invalid YAML"},
+		{"YAML bomb", bomb, "expand to more than 8 MiB"},
 		{"Helm template", "kind: KafkaConnector\nspec:\n  config:\n    {{- toYaml .Values.x | nindent 4 }}\n", "has not been rendered"},
 		{"Helm value", "kind: KafkaConnector\nspec:\n  config:\n    transforms: {{ .Values.hunter2 }}\n", "has not been rendered"},
-		{"value is a map", `{"connector.class":"PostgresConnector","transforms":{"hunter2":"y"}}`, "an option's value is a word or a number"},
+		{"value is a map", `{"connector.class":"PostgresConnector","transforms":{"hunter2":"y"}}`, "must be a string or a number"},
 		{"Connect's error", `{"error_code":404,"message":"Connector hunter2 not found"}`, "GET /connectors/NAME"},
 		{"names", `["hunter2","b"]`, "GET /connectors/NAME"},
-		{"nothing in it", `{"hunter2":{"b":1}}`, "no connector's configuration is in it"},
-		{"YAML with nothing in it", "kind: Deployment\nspec:\n  hunter2: 1\n", "no connector's configuration is in it"},
+		{"nothing in it", `{"hunter2":{"b":1}}`, "no connector configuration found"},
+		{"YAML with nothing in it", "kind: Deployment\nspec:\n  hunter2: 1\n", "no connector configuration found"},
 		{"malformed escape", "connector.class=x\nhunter2=\\u12", "line 2: a \\u is not followed"},
-		{"worker alone", "key.converter=org.apache.kafka.connect.json.JsonConverter\nhunter2=1", "a worker's file alone"},
-		{"two routers", `[{"name":"c","config":` + with() + `},{"name":"d","config":` + with() + `}]`, "2 connectors have an Event Router: c, d. Choose one by -config.connector"},
+		{"worker alone", "key.converter=org.apache.kafka.connect.json.JsonConverter\nhunter2=1", "but no connector"},
+		{"two routers", `[{"name":"c","config":` + with() + `},{"name":"d","config":` + with() + `}]`, "2 connectors have an Event Router: c, d. Select one with -config.connector"},
 		{"two connectors, no router", `[{"name":"c","config":{"connector.class":"x"}},{"name":"d","config":{"connector.class":"y"}}]`, "2 connectors, none with an Event Router"},
 	}
 	for _, test := range tests {
@@ -163,7 +163,7 @@ func TestOneOfSeveralConnectors(t *testing.T) {
 	t.Parallel()
 	res := debezium.Import(files(`[{"name":"other","config":{"connector.class":"x"}},{"name":"c","config":` + with() + `}]`))
 	(&example{says: "…"}).check(t, res)
-	(&example{says: "~" + "other is ignored; c is taken"}).check(t, res)
+	(&example{says: "~" + "other is ignored; importing c"}).check(t, res)
 
 	in := files(`[{"name":"c","config":` + with("slot.name", "one") + `},{"name":"d","config":` + with("slot.name", "two") + `}]`)
 	in.Connector = "d"

@@ -33,7 +33,7 @@ func TestPublicConfigurations(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := filepath.Base(path)
-		if !debezium.Claims(content) {
+		if !imports(content) {
 			t.Errorf("%s is not claimed", name)
 		}
 		noFile := func(string) ([]byte, error) { return nil, fs.ErrNotExist }

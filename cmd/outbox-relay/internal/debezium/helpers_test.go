@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,6 +41,11 @@ func bare(options ...string) string {
 // quote is a JSON string.
 func quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s) + `"`
+}
+
+// imports reports whether the content is imported, at least beside a connector.
+func imports(content []byte) bool {
+	return debezium.Owner(content, func(string) bool { return false }) != options.Own
 }
 
 func nothing(string) (string, bool) { return "", false }
@@ -79,7 +85,7 @@ type example struct {
 	options []string // on top of base
 	config  string   // or a whole file
 	flags   []string // name, value; a value that lacks needs only begin so
-	says    string   // a part of the one refusal (behind a !), notice (~) or key that Debezium ignores too (?); … is anything but a refusal
+	says    string   // a part of the one refusal (behind a !), notice (~), warning (^) or key that Debezium ignores too (?); … is anything but a refusal
 }
 
 func run(t *testing.T, examples []example) {
@@ -106,7 +112,7 @@ func (e *example) check(t *testing.T, res debezium.Result) {
 	for _, r := range res.Refusals {
 		refusals = append(refusals, r.Error())
 	}
-	for mark, said := range map[string][]string{"!": refusals, "~": res.Notices, "?": res.Ignored} {
+	for mark, said := range map[string][]string{"!": refusals, "~": res.Notices, "^": res.Warnings, "?": res.Ignored} {
 		want, wanted := strings.CutPrefix(e.says, mark)
 		if wanted && (len(said) != 1 || !strings.Contains(said[0], want)) || !wanted && len(said) > 0 && (e.says != "…" || mark == "!") {
 			t.Errorf("said %q, want %q", said, e.says)
@@ -133,7 +139,7 @@ func describe(res debezium.Result) string {
 		}
 		fmt.Fprintf(&b, "%s\n", f.Source)
 	}
-	fmt.Fprintf(&b, "NOTICES\n%sIGNORED\n%sREFUSALS\n", indented(res.Notices), indented(res.Ignored))
+	fmt.Fprintf(&b, "NOTICES\n%sIGNORED\n%sREFUSALS\n", indented(slices.Concat(res.Notices, res.Warnings)), indented(res.Ignored))
 	for _, r := range res.Refusals {
 		fmt.Fprintf(&b, "  %s\n", r)
 	}

@@ -126,9 +126,9 @@ func (im *importer) choose(parts []part) *part {
 	case len(routers) == 1:
 		return routers[0]
 	case len(names) > 0:
-		im.fail(options.Source{}, "%d connectors have an Event Router: %s. Choose one by -config.connector, and run a relay for each", len(names), strings.Join(names, ", "))
+		im.fail(options.Source{}, "%d connectors have an Event Router: %s. Select one with -config.connector, and run one relay per connector", len(names), strings.Join(names, ", "))
 	case len(others) == 0:
-		im.fail(options.Source{}, "a worker's file alone has no outbox table to relay; give the connector's configuration too")
+		im.fail(options.Source{}, "found a Kafka Connect worker configuration but no connector; add the connector's configuration with another -config")
 	case len(others) > 1 && others[0].owner == connector:
 		im.fail(options.Source{}, "%d connectors, none with an Event Router", len(others))
 	default:
@@ -152,7 +152,7 @@ func (im *importer) merge(parts []part, chosen *part) {
 		case p == chosen, im.server && p.owner == server && !p.routes():
 			into = &whole
 		default:
-			im.notice(options.Source{}, "%s is ignored; %s is taken", p.name, chosen.name)
+			im.notice(options.Source{}, "%s is ignored; importing %s", p.name, chosen.name)
 			continue
 		}
 		for _, s := range p.settings {

@@ -137,7 +137,7 @@ func (im *importer) rename(o *Option, s setting) {
 		im.notice(s.src, "the old name of %s (%s); ignored, because %s is set too", o.NewName, o.Reason, o.NewName)
 		return
 	}
-	im.notice(s.src, "the old name of %s (%s); taken for it", o.NewName, o.Reason)
+	im.notice(s.src, "the old name of %s (%s); imported under the new name", o.NewName, o.Reason)
 	im.apply(im.find(o.NewName, o.Scope), s)
 }
 
@@ -147,7 +147,7 @@ func (im *importer) readRenamed(o *Option, s setting) {
 	fresh := im.find(o.NewName, o.Scope)
 	value, err := im.resolve(s, nil)
 	if im.connector.has("topic.prefix") && !im.router.options.has(o.NewName) && err == nil && value != fresh.Default {
-		im.refuse(s.src, []string{fresh.flag()}, "Debezium ignores %s since 2.0 and takes %s=%q; until 1.9 it meant %q. Say which", o.Name, o.NewName, fresh.Default, value)
+		im.refuse(s.src, []string{fresh.flag()}, "ambiguous: Debezium 2.0 and later ignore %s and use %s=%q, but 1.9 and earlier used %q", o.Name, o.NewName, fresh.Default, value)
 		return
 	}
 	im.rename(o, s)

@@ -3,6 +3,7 @@ package debezium
 import (
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/cmd/internal/postgres"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -53,29 +54,26 @@ func old(name, now, until string) Option { return Option{Name: name, NewName: no
 
 // Reasons that several options share.
 const (
-	noSignal   = "signals (ad hoc snapshots) are not read; -resend sends rows again"
+	noSignal   = "signals (ad hoc snapshots) are not supported; use -resend"
 	newColumns = "it changes the columns that the router sees"
 	newSchemas = "it adds parameters to the schemas of columns"
-	notRelayed = "it makes Debezium send records besides those of the outbox tables; the relay sends those alone"
+	notRelayed = "it makes Debezium send additional records; the relay only sends outbox events"
 	otherTopic = "it changes the topics that predicates see"
-	confirms   = "the relay confirms what Kafka has acknowledged, always; whatever else moves the slot must stop doing so"
+	confirms   = "the relay always confirms the position that Kafka has acknowledged; stop any other process that advances the slot"
 	neverSkips = "a row that cannot be read stops the relay; it is never skipped"
-	keepsSlot  = "the relay keeps its slot unless -slot.drop.on.stop is set as its own option. Debezium drops it: set it to false there before the relay takes over, or there is no slot to take over"
-	pem        = "only PEM is read; convert it with keytool and openssl"
+	keepsSlot  = "the relay keeps its slot unless -slot.drop.on.stop is set as a relay option. Debezium drops it, so set this to false in the connector before you migrate"
 )
 
 // databaseOptions are about the connection, the slot and the publication.
 func databaseOptions() []Option {
 	return slices.Concat(taken("database.hostname", "database.port", "database.user", "database.dbname", "database.sslmode", "database.sslrootcert",
-		"database.sslcert", "slot.failover"), []Option{
+		"database.sslcert", "database.sslkey", "database.sslpassword", "slot.failover"), []Option{
 		{Name: "database.password", read: (*importer).readPassword},
-		{Name: "database.sslkey", Reason: "PEM only; convert Java's .pk8"},
-		refused("database.sslpassword", "the key must have no password; take it off with openssl pkey"),
-		refused("database.sslfactory", "a Java class; use database.sslmode and database.sslrootcert"),
+		refused("database.sslfactory", "Java classes are not supported; use database.sslmode and database.sslrootcert", postgres.HarmlessSSLFactories...),
 		{Name: "plugin.name", Flag: noFlag, Default: "decoderbufs", Reason: "pgoutput only", read: (*importer).readPlugin},
 		{Name: "slot.name", Default: "debezium"},
 		told("slot.drop.on.stop", keepsSlot, "false"),
-		refused("slot.stream.params", "it changes what the slot sends"),
+		refused("slot.stream.params", "it changes the output of the slot"),
 		{Name: "publication.name", Default: "dbz_publication"},
 		{Name: "publication.autocreate.mode", Default: "all_tables"},
 		told("lsn.flush.mode", confirms, "connector", "connector_and_driver"),
@@ -95,20 +93,20 @@ func rowOptions() []Option {
 	return slices.Concat(taken("schema.include.list", "schema.exclude.list", "table.exclude.list", "column.exclude.list", "decimal.handling.mode",
 		"time.precision.mode", "binary.handling.mode", "hstore.handling.mode", "interval.handling.mode", "money.fraction.digits",
 		"include.unknown.datatypes", "unavailable.value.placeholder", "schema.name.adjustment.mode", "topic.prefix"), []Option{
-		{Name: "table.include.list", Default: ".*", Reason: "without the signal table, and without that of heartbeats if a transform or predicate keeps it from the router", read: (*importer).readTables},
+		{Name: "table.include.list", Default: ".*", Reason: "excluding the signal table, and the heartbeat table if a transform or predicate filters it out", read: (*importer).readTables},
 		refused("column.truncate.to.*", newColumns),
 		refused("column.mask.*", newColumns),
 		refused("column.propagate.source.type", newSchemas),
 		refused("datatype.propagate.source.type", newSchemas),
-		refused("converters", "Java classes that make values of columns"),
-		refused("post.processors", "Java classes that change rows"),
+		refused("converters", "custom column converters are Java classes"),
+		refused("post.processors", "post processors are Java classes that change rows"),
 		{Name: "skipped.operations", Flag: noFlag, Default: "t", Reason: "with u, table.op.invalid.behavior has no effect", read: (*importer).readSkipped},
 		{Name: "snapshot.mode", Default: "initial", words: map[string]string{"never": "no_data", "exported": "initial"}},
 		{Name: "snapshot.select.statement.overrides.*", Status: Refused, read: (*importer).readOverride,
-			Reason: "only a statement that chooses rows and orders them is taken, as snapshot.where and snapshot.order.by; with snapshot.mode=no_data it does not matter"},
+			Reason: "only SELECT * with WHERE and ORDER BY is supported, as snapshot.where and snapshot.order.by; it has no effect with snapshot.mode=no_data"},
 		{Name: "snapshot.include.collection.list", Status: Refused, read: (*importer).readSnapshotRows,
-			Reason: "the relay's snapshot takes all its tables; with snapshot.mode=no_data it does not matter"},
-		{Name: "snapshot.query.mode*", Status: Refused, Harmless: []string{"select_all"}, read: (*importer).readSnapshotRows, Reason: "a Java class makes the snapshot's query"},
+			Reason: "the relay's snapshot covers all outbox tables; it has no effect with snapshot.mode=no_data"},
+		{Name: "snapshot.query.mode*", Status: Refused, Harmless: []string{"select_all"}, read: (*importer).readSnapshotRows, Reason: "a Java class builds the snapshot query"},
 		told("signal.data.collection", noSignal),
 		{Name: "field.name.adjustment.mode", Flag: "column.name.adjustment.mode", Reason: "renames the columns that the router sees"},
 		told("event.processing.failure.handling.mode", neverSkips, "fail"),
@@ -121,7 +119,7 @@ func rowOptions() []Option {
 		{Name: includeMessages, Reason: decoding, read: (*importer).readMessages},
 		{Name: excludeMessages, Reason: decoding, read: (*importer).readMessages},
 
-		old("database.server.name", "topic.prefix", "until 1.9, whose records have no __debezium.context headers: -extended.headers.enabled=false leaves them out"),
+		old("database.server.name", "topic.prefix", "until 1.9, whose records have no __debezium.context headers: -extended.headers.enabled=false omits them"),
 		old("table.whitelist", "table.include.list", "until 1.9"),
 		old("table.blacklist", "table.exclude.list", "until 1.9"),
 		old("schema.whitelist", "schema.include.list", "until 1.9"),
@@ -159,29 +157,29 @@ func unneededByConnector() []Option {
 func connectOptions() []Option {
 	const (
 		dead   = "with errors.tolerance=all"
-		topics = "topics that the relay creates have the brokers' default for it; topics that exist are not touched"
+		topics = "topics that the relay creates use the brokers' default; existing topics are not changed"
 	)
 	return slices.Concat(taken("key.converter", "value.converter"), []Option{
-		{Name: "connector.class", Flag: noFlag, Reason: "must be the connector for PostgreSQL"},
-		told("tasks.max", "the connector for PostgreSQL runs one task, whatever this says", "1"),
+		{Name: "connector.class", Flag: noFlag, Reason: "must be the PostgreSQL connector"},
+		told("tasks.max", "the PostgreSQL connector always runs one task", "1"),
 		{Name: "header.converter", Default: "simple"},
 		{Name: "transforms", Flag: noFlag, Reason: "`-transforms.after`"},
 		{Name: "predicates", Flag: noFlag},
 		{Name: "errors.tolerance", read: (*importer).readTolerance},
-		told("errors.retry.timeout", "what may pass is tried again for ever, and makes /readyz red", "-1", "0"),
-		told("errors.retry.delay.max.ms", "retry.backoff.max.ms bounds the relay's pause", "60000"),
+		told("errors.retry.timeout", "not imported: the relay retries transient errors indefinitely and reports not ready, unless -errors.retry.timeout is set as a relay option", "-1", "0"),
+		told("errors.retry.delay.max.ms", "not imported: retry.backoff.max.ms limits the relay's backoff", "60000"),
 		{Name: "errors.log.enable", Reason: "for dead letters"},
 		{Name: "errors.log.include.messages", Reason: "for dead letters: key and headers, never a payload"},
 		{Name: deadLetters, Reason: dead, read: (*importer).readDeadLetters},
 		{Name: "errors.deadletterqueue.topic.replication.factor", Reason: dead, read: (*importer).readDeadLetters},
 		{Name: "errors.deadletterqueue.context.headers.enable", Reason: dead, read: (*importer).readDeadLetters},
-		told("topic.creation.groups", "the relay creates all topics alike; make those of the groups beforehand"),
+		told("topic.creation.groups", "the relay creates all topics with the same settings; create the groups' topics in advance"),
 		{Name: "topic.creation.default.partitions", read: (*importer).readTopicCreation},
 		{Name: "topic.creation.default.replication.factor", read: (*importer).readTopicCreation},
 		told("topic.creation.default.*", topics),
-		told("topic.creation.enable", "of the worker: Connect ignores it in a connector"),
-		told("exactly.once.support", "the relay sends without transactions: after a crash records repeat, each with the same id header"),
-		{Name: "producer.override.*", Flag: noFlag, Reason: "see the table of the producer"},
+		told("topic.creation.enable", "a worker option, which Connect ignores in a connector"),
+		{Name: "exactly.once.support", Flag: noFlag, Reason: "required sets `-transactional.id`"},
+		{Name: "producer.override.*", Flag: noFlag, Reason: "see the producer options"},
 	}, unneeded("name", "connector.plugin.version", "tasks.max.enforce", "config.action.reload", "errors.deadletterqueue.*",
 		"topic.creation.default.include", "topic.creation.default.exclude", "topic.creation.*", "transaction.boundary*",
 		"consumer.override.*", "admin.override.*", "internal.key.converter*", "internal.value.converter*",
@@ -191,9 +189,9 @@ func connectOptions() []Option {
 
 func routerOptions() []Option {
 	const (
-		tracing = "where Connect runs with OpenTelemetry, it adds headers such as traceparent; the relay does so if its own option tracing.span.context.field names the column"
+		tracing = "with OpenTelemetry, Connect adds headers such as traceparent; the relay does so if -tracing.span.context.field is set as a relay option"
 		ignored = "until 1.9; 2.0 and later ignore it"
-		oldKey  = "the key where table.field.event.key is not set, until 1.9; 2.0 and later ignore it"
+		oldKey  = "the key if table.field.event.key is not set, until 1.9; 2.0 and later ignore it"
 	)
 	return slices.Concat(taken("table.field.event.timestamp", "table.field.event.schema.version", "table.fields.additional.placement",
 		"route.tombstone.on.empty.payload", "table.expand.json.payload", "table.json.payload.null.behavior",
@@ -233,92 +231,62 @@ func converterOptions() []Option {
 		{Name: "delegate.converter.type", Of: "binary", Reason: "string, json or simple", read: (*importer).readDelegate},
 		{Name: "delegate.converter.type.schemas.enable", Of: "binary", Default: "true"},
 		{Name: "delegate.converter.type.decimal.format", Of: "binary", Default: "BASE64", Flag: "decimal.format"},
-		refused("converter.encoding", "strings are UTF-8", "UTF-8", "UTF8"),
-	}, unneeded("delegate.converter.type.*", "schemas.cache.size", "replace.null.with.default", "converter.type", "plugin.version", "apicurio.registry.*"))
+		refused("converter.encoding", "only UTF-8 is supported", "UTF-8", "UTF8"),
+	}, unneeded("delegate.converter.type.*", "schemas.cache.size", "schema.content", "replace.null.with.default", "converter.type", "plugin.version", "apicurio.registry.*"))
 }
 
-// avroOptions are those of Confluent's AvroConverter.
-func avroOptions() []Option {
-	const (
-		place  = "the relay puts a schema's id before the value, not into a header"
-		prefix = "io.confluent.kafka.serializers.schema.id.PrefixSchemaIdSerializer"
-	)
-	out := slices.Concat(taken("schema.registry.url", "basic.auth.user.info", "bearer.auth.token", "schema.registry.ssl.truststore.location",
-		"schema.registry.ssl.keystore.location", "normalize.schemas", "key.subject.name.strategy", "value.subject.name.strategy", "scrub.invalid.names"), []Option{
-		{Name: "basic.auth.credentials.source", Default: "URL"},
-		refused("bearer.auth.credentials.source", "the relay has no tokens for a registry but the one in bearer.auth.token", "STATIC_TOKEN"),
-		refused("schema.registry.ssl.truststore.type", pem, "PEM"),
-		refused("schema.registry.ssl.keystore.type", pem, "PEM"),
-		{Name: "auto.register.schemas", Default: "true"},
-		{Name: "use.latest.version", Reason: "only with auto.register.schemas=false"},
-		{Name: "connect.meta.data", Default: "true"},
-		refused("key.schema.id.serializer", place, prefix),
-		refused("value.schema.id.serializer", place, prefix),
-		refused("use.schema.id", "the relay writes by its own schema or the latest", "-1"),
-		refused("rule.executors", "rules are Java classes that change records"),
-	}, unneeded("latest.compatibility.strict", "ignore.default.for.nullables", "schemas.cache.config", "max.schemas.per.subject",
-		"max.retries", "retries.wait.ms", "enhanced.avro.schema.support", "generalized.sum.type.support"))
-	for i := range out {
-		out[i].Of = "avro"
-	}
-	return out
-}
-
-const unwrapReason = "behind the router it has no envelope to unwrap. It drops records without a value, though, unless delete.tombstone.handling.mode " +
-	"(once drop.tombstones) says otherwise: the relay sends them"
+const unwrapReason = "after the router there is no envelope to unwrap. However, it drops tombstones unless delete.tombstone.handling.mode " +
+	"(formerly drop.tombstones) keeps them, whereas the relay sends them"
 
 func transformOptions() []Option {
 	return []Option{
-		{Name: "RegexRouter", Flag: router.TransformsOption, Reason: "behind the router; before it, it has no effect on events"},
-		{Name: "DropHeaders", Flag: router.TransformsOption, Reason: "behind the router"},
-		{Name: "InsertHeader", Flag: router.TransformsOption, Reason: "behind the router, with a value.literal that is text, a whole number, true or false"},
-		{Name: "Filter", Flag: "table.include.list", Reason: "before the router, with a predicate: the tables that it matches are left out"},
-		{Name: "DecodeLogicalDecodingMessageContent", Flag: includeMessages, Reason: "before the router, without a predicate: makes events of the messages of pg_logical_emit_message"},
+		{Name: "RegexRouter", Flag: router.TransformsOption, Reason: "after the router; before it, it has no effect on events"},
+		{Name: "DropHeaders", Flag: router.TransformsOption, Reason: "after the router"},
+		{Name: "InsertHeader", Flag: router.TransformsOption, Reason: "after the router, with a value.literal that is text, a whole number, true or false"},
+		{Name: "Filter", Flag: "table.include.list", Reason: "before the router, with a predicate: the tables that it matches are excluded"},
+		{Name: "DecodeLogicalDecodingMessageContent", Flag: includeMessages, Reason: "before the router, without a predicate: turns pg_logical_emit_message messages into events"},
 		{Name: "fields.null.include", Flag: "message.fields.null.include", Reason: "an option of DecodeLogicalDecodingMessageContent"},
 		told("ExtractNewRecordState", unwrapReason),
-		{Name: "TopicNameMatches", Flag: noFlag, Reason: "before, on and behind the router"},
-		refused("other predicates", "they look at a record in ways that the relay has not"),
-		refused("other transforms", "Java classes that change records; also those above, if they stand before the router and it would see what they do"),
+		{Name: "TopicNameMatches", Flag: noFlag, Reason: "before, on and after the router"},
+		refused("other predicates", "only TopicNameMatches is supported"),
+		refused("other transforms", "Java classes that change records; also those above, if they precede the router and change its input"),
 	}
 }
 
 func producerOptions() []Option {
 	const (
-		wraps = "it wraps the bytes that the format has made; the relay does not"
+		wraps = "it re-encodes the format's output, which the relay does not do"
 		text  = "org.apache.kafka.common.serialization.StringSerializer"
 		bytes = "org.apache.kafka.common.serialization.ByteArraySerializer"
 	)
 	return slices.Concat(taken("bootstrap.servers", "client.id", "compression.type", "linger.ms", "batch.size", "max.request.size", "request.timeout.ms",
 		"retry.backoff.ms", "retry.backoff.max.ms", "metadata.max.age.ms", "connections.max.idle.ms", "security.protocol", "sasl.mechanism",
 		"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.credentials.client.secret",
-		"sasl.oauthbearer.scope", "ssl.truststore.certificates", "ssl.keystore.certificate.chain", "ssl.keystore.key"), []Option{
-		refused("transactional.id", "the relay sends without transactions"),
-		refused("partitioner.class", "the relay chooses partitions as Kafka does by default", "org.apache.kafka.clients.producer.internals.DefaultPartitioner"),
-		refused("partitioner.ignore.keys", "the relay puts records of one key into one partition", "false"),
-		refused("interceptor.classes", "a Java class that may change each record"),
+		"sasl.oauthbearer.scope", "sasl.oauthbearer.header.urlencode"), tlsOptions(""), []Option{
+		told(transactionalID, "not imported, because Connect assigns its own; for exactly-once delivery, set -transactional.id"),
+		refused("partitioner.class", "the relay uses Kafka's default partitioner", "org.apache.kafka.clients.producer.internals.DefaultPartitioner"),
+		refused("partitioner.ignore.keys", "the relay always partitions by key", "false"),
+		refused("interceptor.classes", "interceptors are Java classes that may change records"),
 		refused("key.serializer", wraps, text, bytes),
 		refused("value.serializer", wraps, text, bytes),
-		{Name: "sasl.jaas.config", Flag: "sasl.username", Reason: "of PlainLoginModule, ScramLoginModule, OAuthBearerLoginModule, and Amazon's IAMLoginModule", read: (*importer).readJAAS},
-		{Name: "ssl.truststore.location", read: (*importer).readStore},
-		refused("ssl.truststore.type", pem, "PEM"),
-		{Name: "ssl.keystore.location", read: (*importer).readStore},
-		refused("ssl.keystore.type", pem, "PEM"),
-		{Name: "ssl.key.password", Reason: "of a key in PKCS #8 with PBES2"},
-		{Name: "ssl.endpoint.identification.algorithm", words: map[string]string{"": "none"}},
-	}, unneeded("buffer.memory", "transaction.timeout.ms", "partitioner.*", "schema.registry.url", "ssl.*", "sasl.*", "connections.*", "reconnect.backoff*",
+		{Name: "sasl.jaas.config", Flag: "sasl.username", Reason: "for PlainLoginModule, ScramLoginModule, OAuthBearerLoginModule, and Amazon's IAMLoginModule", read: (*importer).readJAAS},
+	}, unneeded("buffer.memory", "transaction.timeout.ms", "partitioner.*", "schema.registry.url", "sasl.*", "compression.*", "transaction.*",
+		"security.providers", "config.providers*", "auto.include.jmx.reporter", "client.rack",
+		"connections.*", "reconnect.backoff*",
 		"client.dns.lookup", "metadata.*", "socket.*", "send.buffer.bytes", "receive.buffer.bytes", "metrics.*", "metric.*", "enable.metrics.push",
 		// the relay's producer has acks=all, idempotence and endless repeats, always
 		"acks", "enable.idempotence", "retries", "delivery.timeout.ms", "max.block.ms", "max.in.flight.requests.per.connection"))
 }
 
 func workerOptions() []Option {
-	const inherited = "taken if the connector has none"
+	const inherited = "used if the connector does not set it"
 	return slices.Concat([]Option{
 		{Name: "bootstrap.servers", read: (*importer).readBrokers},
 		{Name: "producer.*", Flag: noFlag},
+		{Name: "exactly.once.source.support", Flag: noFlag, Reason: "enabled gives a warning unless `-transactional.id` is set"},
 		{Name: "topic.creation.enable", Flag: noFlag, Default: "true", Reason: "with false, topic.creation.default.* creates no topics"},
 		{Name: "config.providers*", Flag: noFlag, Reason: "placeholders for files and variables"},
-		told("security.protocol", "of the worker's own clients: only options named producer.* reach Connect's producers", "PLAINTEXT"),
+		told("security.protocol", "applies only to the worker's own clients; Connect's producers, and the relay, use producer.security.protocol", "PLAINTEXT"),
 		{Name: "key.converter", Flag: noFlag, Reason: inherited},
 		{Name: "key.converter.*", Flag: noFlag, Reason: inherited},
 		{Name: "value.converter", Flag: noFlag, Reason: inherited},
@@ -328,7 +296,9 @@ func workerOptions() []Option {
 	}, unneeded("sasl.*", "ssl.*", "consumer.*", "admin.*", "client.*", "connector.client.config.override.policy", "request.timeout.ms", "retry.backoff.*",
 		"group.id", "offset.*", "offsets.*", "config.storage.*", "status.storage.*", "plugin.*", "rest.*", "listeners*", "internal.*",
 		"task.shutdown.graceful.timeout.ms", "session.timeout.ms", "heartbeat.interval.ms", "rebalance.timeout.ms", "scheduled.rebalance.max.delay.ms", "worker.*",
-		"exactly.once.source.support", "access.control.*", "connect.protocol", "inter.worker.*", "metrics.*", "metric.*", "topic.tracking.*", "cub.kafka.*"))
+		"connections.*", "metadata.*", "reconnect.backoff*", "socket.*", "send.buffer.bytes", "receive.buffer.bytes", "security.providers",
+		"auto.include.jmx.reporter", "response.http.headers.config", "confluent.*", "log4j.*",
+		"access.control.*", "connect.protocol", "inter.worker.*", "metrics.*", "metric.*", "topic.tracking.*", "cub.kafka.*"))
 }
 
 func serverOptions() []Option {
@@ -342,6 +312,6 @@ func serverOptions() []Option {
 		{Name: "debezium.format.key", Flag: noFlag, Default: "json", Reason: "`-key.converter`; " + format},
 		{Name: "debezium.format.value", Flag: noFlag, Default: "json", Reason: "`-value.converter`; " + format},
 		{Name: "debezium.format.header", Flag: noFlag, Default: "json", Reason: "`-header.converter`; json or jsonbytearray"},
-		{Name: "debezium.format.*", Flag: noFlag, Reason: "options of the converters, for all or behind key., value., header. for one"},
+		{Name: "debezium.format.*", Flag: noFlag, Reason: "converter options; key., value. or header. after the prefix selects one converter"},
 	}, unneeded("debezium.sink.kafka.wait.message.delivery.timeout.ms", "debezium.sink.*", "debezium.termination.wait", "debezium.engine.*", "debezium.api.*", "quarkus.*"))
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"regexp"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // placeholders resolves ${...} in values: those of Connect's config providers, of the environment, and Debezium
@@ -14,6 +16,7 @@ type placeholders struct {
 	env       map[string]string
 	readFile  func(string) ([]byte, error)
 	providers map[string]provider // by the name that the worker gives them
+	resolved  int                 // see maxPlaceholders
 	server    bool                // Debezium Server resolves them, by its own rules
 }
 
@@ -56,7 +59,13 @@ func (p *placeholders) expand(text string, keep func(string) bool) (string, erro
 			out.WriteString(before[:len(before)-1] + ref)
 			continue
 		}
+		if p.resolved++; p.resolved > maxPlaceholders {
+			return "", errManyPlaceholders
+		}
 		value, err := p.reference(ref, keep)
+		if out.Len()+len(value) > textfile.MaxSize {
+			return "", fmt.Errorf("the placeholders expand to more than %d MiB", textfile.MaxSize>>20)
+		}
 		if err != nil {
 			errs = append(errs, err)
 		}
@@ -94,7 +103,7 @@ func (p *placeholders) reference(ref string, keep func(string) bool) (string, er
 	kind, known := p.provider(before)
 	variable := p.server || variableName.MatchString(before) || strings.Contains(before, "$")
 	if colon && kind == foreign && (known || !variable) { // nobody here can ask it, whatever stands inside
-		return "", fmt.Errorf("%s: only the Kafka Connect worker can ask its config provider %q", ref, before)
+		return "", fmt.Errorf("%s: the config provider %q is only available in the Kafka Connect worker", ref, before)
 	}
 	if strings.Contains(name, "${") {
 		inner, err := p.expand(name, nil)
@@ -165,7 +174,7 @@ func (p *placeholders) file(ref, name string, kind provider) (string, error) {
 	content, err := p.readFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("%s: there is no such file here", ref)
+		return "", fmt.Errorf("%s: file not found", ref)
 	case err != nil:
 		return "", fmt.Errorf("%s: %w", ref, err)
 	case !keyed:
@@ -181,7 +190,7 @@ func (p *placeholders) file(ref, name string, kind provider) (string, error) {
 	}
 	s, ok := found.get(key)
 	if !ok {
-		return "", fmt.Errorf("%s: the file has no such key", ref)
+		return "", fmt.Errorf("%s: key not found in the file", ref)
 	}
 	return s.value, nil
 }

@@ -32,15 +32,15 @@ func TestPlaceholders(t *testing.T) {
 		{"${env:NONE}", "!the environment variable NONE is not set"},
 		{"${NONE}", "!the environment variable NONE is not set"},
 		{"${NONE} ${ALSO}", "!the environment variable ALSO is not set"},
-		{"${file:/run/none:user}", "!${file:/run/none:user}: there is no such file here"},
-		{"${file:/run/db.properties:none}", "!the file has no such key"},
+		{"${file:/run/none:user}", "!${file:/run/none:user}: file not found"},
+		{"${file:/run/db.properties:none}", "!key not found"},
 		{"${file:/run/bad:a}", "!line 1"},
-		{"${secrets:ns/db:password}", `!only the Kafka Connect worker can ask its config provider "secrets"`},
-		{"${secrets:${NONE}:password}", `!its config provider "secrets"`},
-		{"${secretsmanager:db:password}", `!its config provider "secretsmanager"`},
-		{"@HOST@", "!@HOST@ is a template's mark"},
-		{"db-__ENV__", "!__ENV__ is a template's mark"},
-		{"{{ .Values.host }}", "!{{ .Values.host }} is a template's mark"},
+		{"${secrets:ns/db:password}", `!the config provider "secrets"`},
+		{"${secrets:${NONE}:password}", `!the config provider "secrets"`},
+		{"${secretsmanager:db:password}", `!the config provider "secretsmanager"`},
+		{"@HOST@", "!@HOST@ is a template placeholder"},
+		{"db-__ENV__", "!__ENV__ is a template placeholder"},
+		{"{{ .Values.host }}", "!{{ .Values.host }} is a template placeholder"},
 	} {
 		t.Run(test.text, func(t *testing.T) {
 			t.Parallel()

@@ -3,7 +3,6 @@ package debezium
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -12,18 +11,10 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// variableLine is a line of a file of variables, as docker --env-file, compose's .env and shells read it.
-var variableLine = regexp.MustCompile(`^\s*(?:export\s+)?([A-Z_][A-Z0-9_]*)=(.*)$`)
-
 // properties reads lines of key=value that begin behind line offset of the file: Java's, or variables if the first is one.
 func (f *finder) properties(content []byte, offset int) ([]setting, error) {
-	for line := range strings.Lines(string(content)) {
-		if !comment.MatchString(line) {
-			if variableLine.MatchString(strings.TrimSpace(line)) {
-				return f.variableLines(string(content), offset), nil
-			}
-			break
-		}
+	if isDotenv(content) {
+		return f.dotenv(string(content), offset)
 	}
 	settings, err := parseProperties(latin1(content))
 	if err == nil && ownerOfAll(settings) == server && utf8.Valid(content) { // Connect reads ISO 8859-1, Debezium Server UTF-8
@@ -32,30 +23,11 @@ func (f *finder) properties(content []byte, offset int) ([]setting, error) {
 	for i := range settings {
 		s := &settings[i]
 		if strings.HasPrefix(s.key, ";") {
-			return nil, errComment
+			return nil, fmt.Errorf("line %d: %w", s.src.Line+offset, errComment)
 		}
 		s.src = f.source(s.src.Line+offset, s.key)
 	}
 	return settings, err
-}
-
-// variableLines reads variables. Quotes around a value are the shell's, though docker --env-file would leave them: no
-// option has any use for them.
-func (f *finder) variableLines(text string, offset int) []setting {
-	var out []setting
-	for line := range strings.Lines(text) {
-		offset++
-		m := variableLine.FindStringSubmatch(strings.TrimRight(line, "\r\n"))
-		if m == nil { // a comment, or a name alone, which Docker passes on
-			continue
-		}
-		value := m[2]
-		if v := strings.TrimSpace(value); len(v) > 1 && (v[0] == '"' || v[0] == '\'') && v[len(v)-1] == v[0] {
-			value = v[1 : len(v)-1]
-		}
-		out = append(out, setting{key: m[1], value: value, src: f.source(offset, m[1])})
-	}
-	return out
 }
 
 // latin1 is what Java's Properties.load reads from a stream: each byte is a letter.
@@ -80,15 +52,15 @@ func parseProperties(text string) ([]setting, error) {
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
+		var logical strings.Builder
 		for continues(line) {
-			line = line[:len(line)-1]
-			if i == len(lines) {
-				break
+			logical.WriteString(line[:len(line)-1])
+			if line = ""; i < len(lines) {
+				line = strings.TrimLeft(lines[i], " \t\f")
+				i++
 			}
-			line += strings.TrimLeft(lines[i], " \t\f")
-			i++
 		}
-		s, err := parseProperty(line)
+		s, err := parseProperty(logical.String() + line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", first, err)
 		}

@@ -1,9 +1,6 @@
 package debezium
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
 // readProviders learns from the worker how its config providers are called.
 func (im *importer) readProviders() {
@@ -24,53 +21,6 @@ func (im *importer) readWorker() {
 
 // readBrokers gives the worker's brokers to its producers.
 func (im *importer) readBrokers(_ *Option, s setting) { im.producer.setDefault(s) }
-
-// readStore refuses trust and key stores that are not in PEM: Java's default for their type is JKS.
-func (im *importer) readStore(o *Option, s setting) {
-	store := strings.TrimSuffix(o.Name, ".location")
-	if !im.producer.has(store + ".type") {
-		im.refuse(s.src, []string{o.Name}, "the file is in Java's format (%s.type is JKS if it is not set), and the relay reads PEM only: convert it with keytool and openssl", store)
-		return
-	}
-	im.emit(o, s)
-}
-
-var (
-	loginModule = regexp.MustCompile(`^\s*\S*\b(PlainLoginModule|ScramLoginModule|OAuthBearerLoginModule)\s`)
-	plainIAM    = regexp.MustCompile(`^\s*software\.amazon\.msk\.auth\.iam\.IAMLoginModule\s+\w+\s*;?\s*$`) // without options
-	jaasOption  = regexp.MustCompile(`\b(username|password|clientId|clientSecret|scope)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
-	jaasEscape  = regexp.MustCompile(`\\(.)`)
-)
-
-// jaasFlags are the flags of a login module's options.
-var jaasFlags = map[string]string{
-	"username": "sasl.username", "password": "sasl.password",
-	"clientId": "sasl.oauthbearer.client.credentials.client.id", "clientSecret": "sasl.oauthbearer.client.credentials.client.secret", "scope": "sasl.oauthbearer.scope",
-}
-
-// readJAAS takes user and password, or what OAUTHBEARER needs, out of sasl.jaas.config.
-func (im *importer) readJAAS(_ *Option, s setting) {
-	value, err := im.resolve(s, nil)
-	if err != nil {
-		s.value = "" // it may hold a password beside the placeholder
-		im.lacks("sasl.username", s, err)
-		im.lacks("sasl.password", s, err)
-		return
-	}
-	switch {
-	case plainIAM.MatchString(value): // sasl.mechanism says it all
-		return
-	case strings.Contains(value, "IAMLoginModule"):
-		im.refuse(s.src, []string{"sasl.mechanism"}, "the relay takes IAMLoginModule without options: choose a profile, and in it a role, by the variable AWS_PROFILE, and set -sasl.mechanism=AWS_MSK_IAM")
-		return
-	case !loginModule.MatchString(value):
-		im.refuse(s.src, []string{"sasl.username"}, "the relay logs in by PlainLoginModule, ScramLoginModule, OAuthBearerLoginModule and Amazon's IAMLoginModule only")
-		return
-	}
-	for _, m := range jaasOption.FindAllStringSubmatch(value, -1) {
-		im.setFlag(jaasFlags[m[1]], jaasEscape.ReplaceAllString(m[2]+m[3]+m[4], "$1"), s.src)
-	}
-}
 
 // readServer spreads Debezium Server's keys over the layers as the server itself does: what follows debezium.source. is
 // the connector's, debezium.transforms and debezium.predicates beat their twins under debezium.source, and
@@ -105,11 +55,11 @@ func (im *importer) readServer(all *layer) {
 		profile, _, _ := strings.Cut(s.key, ".")
 		switch o := im.find(s.key, Server); {
 		case converter && isSide(side):
-			im.ignore(s, "Debezium Server has formats, not converters: debezium.format."+side)
+			im.ignore(s, "Debezium Server uses formats instead of converters; set debezium.format."+side)
 		case o != nil:
 			im.apply(o, s)
 		case strings.HasPrefix(s.key, "%"):
-			im.fail(s.src, "profiles are not read; write the key without %s.", profile)
+			im.fail(s.src, "profiles are not supported; remove the prefix %s.", profile)
 		default:
 			im.ignore(s, "")
 		}
@@ -144,6 +94,6 @@ func (im *importer) readFormats(all *layer) {
 // readSink refuses sinks other than Kafka.
 func (im *importer) readSink(_ *Option, s setting) {
 	if sink, ok := im.logic(s); ok && sink != "kafka" {
-		im.refuse(s.src, nil, "the sink is %q, and the relay sends to Kafka only; to move to Kafka, set -bootstrap.servers too", sink)
+		im.refuse(s.src, nil, "the sink is %q, but the relay only supports Kafka; to switch to Kafka, also set -bootstrap.servers", sink)
 	}
 }

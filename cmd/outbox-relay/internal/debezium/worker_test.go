@@ -52,9 +52,9 @@ func TestWorker(t *testing.T) {
 func TestMissingConverter(t *testing.T) {
 	t.Parallel()
 	in := files(bare("header.converter", "SimpleHeaderConverter"))
-	(&example{says: "!for that, add -key.converter=json -value.converter=json."}).check(t, debezium.Import(in))
+	(&example{says: "!to match that, add -key.converter=json -value.converter=json."}).check(t, debezium.Import(in))
 	in.Given = func(name string) (string, bool) { return "string", name == "key.converter" }
-	(&example{says: "!for that, add -value.converter=json."}).check(t, debezium.Import(in))
+	(&example{says: "!to match that, add -value.converter=json."}).check(t, debezium.Import(in))
 }
 
 func TestServerFormats(t *testing.T) {
@@ -71,8 +71,8 @@ func TestServerFormats(t *testing.T) {
 		{"common option of the source", "debezium.source.converter.schemas.enable=false\n", []string{"key.converter.schemas.enable", "false", "header.converter.schemas.enable", "false"}},
 		{"formats", "debezium.format.key=simplestring\ndebezium.format.value=binary\ndebezium.format.header=jsonbytearray\n", []string{"key.converter", "string", "value.converter", "binary", "header.converter", "json"}},
 		{"class", "debezium.format.header.class=org.apache.kafka.connect.storage.SimpleHeaderConverter\n", []string{"header.converter", "simple", "header.converter.schemas.enable", "(unset)"}},
-		{"avro", "debezium.format.value=avro\n", []string{"!the relay has the formats"}},
-		{"serializer", "debezium.sink.kafka.producer.key.serializer=io.confluent.kafka.serializers.KafkaAvroSerializer\n", []string{"!it wraps the bytes that the format has made"}},
+		{"avro", "debezium.format.value=avro\n", []string{"!unsupported format"}},
+		{"serializer", "debezium.sink.kafka.producer.key.serializer=io.confluent.kafka.serializers.KafkaAvroSerializer\n", []string{"!re-encodes"}},
 		{"sink", "debezium.sink.type=http\ndebezium.sink.http.url=x\n", []string{"!the sink is \"http\""}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestServerIgnores(t *testing.T) {
 		"debezium.transforms.o.route.by.field=x\ndebezium.value.converter=json\nslot.name=s\ndebezium.formt.key=json\ndebezium.source.value.converter=JsonConverter\n"))
 	for _, want := range []string{
 		"debezium.transforms.o.route.by.field: Debezium Server does not read it without debezium.transforms", "slot.name; did you mean debezium.source.slot.name?", "debezium.formt.key; did you mean debezium.format.key?",
-		"debezium.value.converter: Debezium Server has formats, not converters: debezium.format.value", "debezium.source.value.converter: Debezium Server has formats, not converters: debezium.format.value",
+		"debezium.value.converter: Debezium Server uses formats instead of converters; set debezium.format.value", "debezium.source.value.converter: Debezium Server uses formats instead of converters; set debezium.format.value",
 	} {
 		if !strings.Contains(strings.Join(res.Ignored, "\n"), " "+want) {
 			t.Errorf("no %q in %q", want, res.Ignored)

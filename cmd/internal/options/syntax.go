@@ -1,0 +1,48 @@
+package options
+
+import (
+	"errors"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
+)
+
+// valueSyntax says what quotes and # mean in a value from a file or the environment.
+// Flags are always verbatim, because the shell has interpreted them.
+type valueSyntax int
+
+const (
+	plainSyntax      valueSyntax = iota // enclosing quotes and a trailing comment are removed
+	identifierSyntax                    // like plainSyntax, but double quotes are kept
+	verbatimSyntax
+)
+
+// Verbatim keeps quotes and # in the value, as SQL and secrets require.
+func Verbatim() Attr { return func(o *Option) { o.syntax = verbatimSyntax } }
+
+// Identifier keeps double quotes in the value, because they delimit an SQL identifier.
+func Identifier() Attr { return func(o *Option) { o.syntax = identifierSyntax } }
+
+// interpret returns the value that the text after the = stands for.
+func (o *Option) interpret(text string) (string, error) {
+	switch {
+	case o.syntax == verbatimSyntax:
+		return strings.TrimSpace(text), nil
+	case !utf8.ValidString(text):
+		return "", errors.New("the value is not valid UTF-8; save the file as UTF-8")
+	case o.syntax == identifierSyntax && strings.HasPrefix(strings.TrimSpace(text), `"`):
+		return textfile.CutComment(text), nil
+	}
+	return textfile.Value(text)
+}
+
+// interpretVariable handles the quotes and comments that docker --env-file and systemd's
+// EnvironmentFile pass on. Any other value is unchanged, including its whitespace.
+func (o *Option) interpretVariable(text string) string {
+	value, err := o.interpret(text)
+	if err != nil || value == strings.TrimSpace(text) || strings.Contains(text, "\n") {
+		return text
+	}
+	return value
+}

@@ -1,0 +1,138 @@
+package postgres
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/keystore"
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
+)
+
+// tlsFiles are read by package keystore instead of pgx, which accepts only strict PEM.
+// Files that a service file or libpq's defaults name are left to pgx.
+type tlsFiles struct {
+	root     string
+	cert     string
+	key      string
+	password keystore.Password
+}
+
+func findTLSFiles(c connString, password keystore.Password) tlsFiles {
+	parameters := c.parameters()
+	get := func(name string) string {
+		value, set := parameters[name]
+		if !set && parameters["service"] == "" && os.Getenv("PGSERVICE") == "" {
+			return os.Getenv("PG" + strings.ToUpper(name))
+		}
+		return value
+	}
+	files := tlsFiles{root: get("sslrootcert"), cert: get("sslcert"), key: get("sslkey"), password: password}
+	if files.root == "system" {
+		files.root = ""
+	}
+	if text := get("sslpassword"); password == nil && text != "" {
+		files.password = func() (string, error) { return text, nil }
+	}
+	return files
+}
+
+// hideFrom keeps pgx from reading the files.
+func (f tlsFiles) hideFrom(c connString) connString {
+	if f.root != "" {
+		c = c.with(map[string]string{"sslrootcert": ""})
+	}
+	if f.key != "" {
+		c = c.with(map[string]string{"sslcert": "", "sslkey": ""})
+	}
+	return c
+}
+
+// tlsAttempts returns the TLS configuration of each connection attempt that uses TLS, and
+// whether any TCP attempt does without.
+func tlsAttempts(config *pgx.ConnConfig) (attempts []*tls.Config, plaintext bool) {
+	add := func(host string, attempt *tls.Config) {
+		if attempt != nil {
+			attempts = append(attempts, attempt)
+		} else if !filepath.IsAbs(host) {
+			plaintext = true
+		}
+	}
+	add(config.Host, config.TLSConfig)
+	for _, fallback := range config.Fallbacks {
+		add(fallback.Host, fallback.TLSConfig)
+	}
+	return attempts, plaintext
+}
+
+// requiresUnverifiedTLS recognizes sslmode=require, wherever it was set.
+func requiresUnverifiedTLS(config *pgx.ConnConfig) bool {
+	attempts, plaintext := tlsAttempts(config)
+	return len(attempts) > 0 && !plaintext && attempts[0].InsecureSkipVerify && attempts[0].VerifyPeerCertificate == nil
+}
+
+// load adds the certificates to config.
+func (f tlsFiles) load(config *pgx.ConnConfig) error {
+	attempts, _ := tlsAttempts(config)
+	if len(attempts) == 0 {
+		return nil
+	}
+	if f.root != "" {
+		roots, err := keystore.TrustStore{Path: f.root}.Load()
+		if err != nil {
+			return fmt.Errorf("database.sslrootcert: %w", err)
+		}
+		for _, attempt := range attempts {
+			attempt.RootCAs = roots
+		}
+	}
+	if f.key != "" && config.SSLCertMode != "disable" {
+		pair, err := f.keyPair()
+		if err != nil {
+			return err
+		}
+		for _, attempt := range attempts {
+			attempt.Certificates = []tls.Certificate{pair}
+		}
+	}
+	return nil
+}
+
+func (f tlsFiles) keyPair() (tls.Certificate, error) {
+	key, err := textfile.Read(f.key)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("database.sslkey: %w", err)
+	}
+	chain := key // A PKCS#12 or PEM file may hold both.
+	if path := f.certificatePath(); path != "" {
+		if chain, err = textfile.Read(path); err != nil {
+			return tls.Certificate{}, fmt.Errorf("database.sslcert: %w", err)
+		}
+	}
+	pair, err := keystore.KeyPair(chain, key, keystore.Passwords{Store: f.password, Key: f.password})
+	switch {
+	case errors.As(err, new(*keystore.PasswordError)):
+		return pair, fmt.Errorf("database.sslpassword: %w", err)
+	case err != nil:
+		return pair, fmt.Errorf("database.sslkey and database.sslcert: %w", err)
+	}
+	return pair, nil
+}
+
+// certificatePath falls back to libpq's default, if that exists.
+func (f tlsFiles) certificatePath() string {
+	home, err := os.UserHomeDir()
+	if f.cert != "" || err != nil {
+		return f.cert
+	}
+	path := filepath.Join(home, ".postgresql", "postgresql.crt")
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return path
+}
