@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"regexp"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -50,14 +51,22 @@ func declareTLS(g *options.Group, k *kafka.Security, prefix string) {
 	prefix += "ssl."
 	g.String(&k.SSLTruststoreLocation, prefix+"truststore.location", "", "PEM, JKS or PKCS#12 `file` with the CA certificates to trust instead of the system's")
 	g.Secret(&k.SSLTruststorePassword, prefix+"truststore.password", "password of a JKS or PKCS#12 trust store")
-	g.String(&k.SSLTruststoreCertificates, prefix+"truststore.certificates", "", "trusted CA certificates as `PEM` text")
+	g.String(&k.SSLTruststoreCertificates, prefix+"truststore.certificates", "", "trusted CA certificates as `PEM` text", options.Redacted(redactPrivateKey))
 	g.String(&k.SSLKeystoreLocation, prefix+"keystore.location", "", "PEM, JKS or PKCS#12 `file` with the client's certificate chain and private key")
 	g.Secret(&k.SSLKeystorePassword, prefix+"keystore.password", "password of a JKS or PKCS#12 key store")
-	g.String(&k.SSLKeystoreCertificateChain, prefix+"keystore.certificate.chain", "", "certificate chain as `PEM` text")
+	g.String(&k.SSLKeystoreCertificateChain, prefix+"keystore.certificate.chain", "", "certificate chain as `PEM` text", options.Redacted(redactPrivateKey))
 	g.Secret(&k.SSLKeystoreKey, prefix+"keystore.key", "private key as PEM text")
 	g.Secret(&k.SSLKeyPassword, prefix+"key.password", "password of an encrypted private key")
 	g.String(&k.SSLEndpointIdentificationAlgorithm, prefix+"endpoint.identification.algorithm", "https",
 		"https verifies the server's host name against its certificate; none disables that check", options.OneOf("https", "none"))
+}
+
+// redactPrivateKey hides a PEM bundle that contains the key along with its certificates.
+func redactPrivateKey(pem string) string {
+	if strings.Contains(pem, "PRIVATE KEY") {
+		return "***"
+	}
+	return pem
 }
 
 // The grammar of RFC 7628, section 3.1.

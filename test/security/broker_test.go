@@ -229,7 +229,7 @@ func whatIsRefused(t *testing.T, c *cluster) {
 		{"no client certificate", "mTLS", []string{"-ssl.keystore.location", ""}, exitRestart, "ssl.keystore.location"},
 		{"client certificate of another authority", "mTLS", []string{"-ssl.keystore.location", foreign}, exitRestart, "ssl.keystore.location"},
 		{"key store missing", "mTLS", []string{"-ssl.keystore.location", filepath.Join(t.TempDir(), "none")}, exitConfig, "ssl.keystore.location"},
-		{"no key", "mTLS", []string{"-ssl.keystore.location", "", "-ssl.keystore.key", wrong, "-ssl.keystore.certificate.chain", wrong}, exitConfig, "ssl.keystore.key"},
+		{"no key", "mTLS", []string{"-ssl.keystore.location", "", "-ssl.keystore.key", wrong, "-ssl.keystore.certificate.chain", "PRIVATE KEY " + wrong}, exitConfig, "ssl.keystore.key"},
 		{"mechanism that is off", "OAUTHBEARER", []string{"-bootstrap.servers", c.at("SCRAM")}, exitConfig, "sasl.mechanism"},
 		{"wrong secret", "OAUTHBEARER", []string{"-sasl.oauthbearer.client.credentials.client.secret.file", "", "-sasl.oauthbearer.client.credentials.client.secret", wrong}, exitRestart, "client.credentials.client.secret"},
 		{"token for somebody else", "OAUTHBEARER", []string{"-sasl.oauthbearer.scope", "other"}, exitRestart, "sasl.oauthbearer.expected"},
