@@ -1,6 +1,7 @@
 package pgserver
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,9 @@ import (
 type Config struct {
 	// Major is the PostgreSQL version, 14 to 18. It defaults to the version that Find chooses.
 	Major int
+
+	// Binaries selects an installation, such as one from FindComplete. It overrides Major.
+	Binaries *Binaries
 
 	// Password makes every connection authenticate by SCRAM as user postgres. Defaults to none: all are trusted.
 	Password string
@@ -26,6 +30,13 @@ type Config struct {
 	// Files are put into the data directory before the first start, for instance server.crt and server.key for TLS, or
 	// pg_hba.conf, which must let user postgres in over TCP without TLS.
 	Files map[string][]byte
+}
+
+func (c Config) binaries(ctx context.Context) (Binaries, error) {
+	if c.Binaries != nil {
+		return *c.Binaries, nil
+	}
+	return FindMajor(ctx, c.Major)
 }
 
 // defaults are for many short tests at once on few cores: lots of slots and connections, little memory, no disk syncs.

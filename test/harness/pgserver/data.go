@@ -41,8 +41,8 @@ func copyAll(from, to string) error {
 	return nil
 }
 
-func (s *Server) initdb(ctx context.Context) error {
-	args := []string{"-D", s.DataDir(), "-U", superuser, "-E", "UTF8", "--no-locale", "--no-sync"}
+func (s *Server) initdb(ctx context.Context, options ...string) error {
+	args := append([]string{"-D", s.DataDir(), "-U", superuser, "-E", "UTF8", "--no-locale", "--no-sync"}, options...)
 	if s.config.Password == "" {
 		args = append(args, "-A", "trust")
 	} else {
@@ -56,7 +56,12 @@ func (s *Server) initdb(ctx context.Context) error {
 		}
 		args = append(args, "-A", "scram-sha-256", "--pwfile", file)
 	}
-	proc, err := s.spawn("initdb", args...)
+	return s.runProgram(ctx, "initdb", args...)
+}
+
+// runProgram runs one of PostgreSQL's programs to its end, as the server's user.
+func (s *Server) runProgram(ctx context.Context, program string, args ...string) error {
+	proc, err := s.spawn(program, args...)
 	if err != nil {
 		return err
 	}
@@ -65,7 +70,7 @@ func (s *Server) initdb(ctx context.Context) error {
 		return errors.Join(err, proc.Kill(), s.reaper.Forget(proc))
 	}
 	if code != 0 {
-		return errors.Join(fmt.Errorf("initdb failed: %s\n%s", proc.State(), s.LogTail(20)), s.reaper.Forget(proc))
+		return errors.Join(fmt.Errorf("%s failed: %s\n%s", program, proc.State(), s.LogTail(20)), s.reaper.Forget(proc))
 	}
 	return s.reaper.Forget(proc)
 }

@@ -49,7 +49,7 @@ type Server struct {
 // Start finds the binaries, makes a cluster and starts it. ctx bounds the start alone, not the life of the server.
 // The caller must call Close.
 func Start(ctx context.Context, config Config) (*Server, error) {
-	bin, err := FindMajor(ctx, config.Major)
+	bin, err := config.binaries(ctx)
 	if err != nil {
 		return nil, err
 	}

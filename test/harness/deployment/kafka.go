@@ -1,0 +1,63 @@
+package deployment
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+)
+
+type brokers struct {
+	bootstrap string
+	down      atomic.Bool
+}
+
+var errKafkaDown = errors.New("the broker is down")
+
+func (d *Deployment) startKafka() {
+	d.t.Helper()
+	var topics []string
+	for _, schema := range d.config.Schemas {
+		topics = append(topics, d.Topic(schema))
+	}
+	if d.config.FakeKafka {
+		var cluster *kfake.Cluster
+		d.kafka.bootstrap, cluster = kafkatest.NewFake(d.t, partitions, topics)
+		cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			return nil, errKafkaDown, d.kafka.down.Load()
+		})
+	} else {
+		cluster := kafkatest.Shared(d.t)
+		d.kafka.bootstrap = cluster.Bootstrap()
+		for _, topic := range topics {
+			kafkatest.Topic(d.t, cluster, topic, partitions)
+		}
+	}
+	d.Consumer = d.Read(topics...)
+}
+
+// Read starts a consumer of topics, which may appear later.
+func (d *Deployment) Read(topics ...string) *judge.Consumer {
+	d.t.Helper()
+	consumer, err := judge.NewConsumer(judge.ConsumerConfig{Brokers: strings.Split(d.kafka.bootstrap, ","), Topics: topics})
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	d.t.Cleanup(consumer.Close)
+	return consumer
+}
+
+// SetKafkaDown makes the broker close the connection of every request, or ends that.
+func (d *Deployment) SetKafkaDown(down bool) {
+	d.t.Helper()
+	if !d.config.FakeKafka {
+		d.t.Fatal("SetKafkaDown requires Config.FakeKafka")
+	}
+	d.kafka.down.Store(down)
+}
