@@ -109,6 +109,9 @@ func (d *Database) scanTable(ctx context.Context, t *sourceTable, visit func(*Ro
 			return err
 		}
 		row.ID, row.Key, row.Record = t.router.Route(values[:columns])
+		if row.Record != nil && schema.CheckTopicName(row.Record.Topic) != nil {
+			row.Record = nil
+		}
 		if row.Record != nil && d.cfg.Registry != nil {
 			if err := d.cfg.Registry.Lookup(ctx, row.Record); err != nil {
 				return err

@@ -29,6 +29,9 @@ const (
 
 	clockMargin     = 2 * time.Second // beyond the measured clock lead; times are rounded to seconds
 	eventTimeMargin = time.Hour       // a timestamp from a column precedes the record's append by an unknown time
+
+	// assumedClockLead applies until a row has been compared with its own record.
+	assumedClockLead = time.Hour
 )
 
 // retentionEdge describes the oldest records that a partition retains.
@@ -53,7 +56,7 @@ func (e *retentionEdge) noteTimestamp(ms int64) {
 // noteArrival takes the first original record of each event, in offset order.
 func (t *topic) noteArrival(p *partition, e *event, timestampMs int64) {
 	if e.created != 0 {
-		t.clockLead = max(t.clockLead, int64(e.created)-timestampMs/1000)
+		t.clockLead, t.clockMeasured = max(t.clockLead, int64(e.created)-timestampMs/1000), true
 	}
 	edge := &p.edge
 	if len(edge.transactions) == 0 || e.rank > edge.highestRank {
@@ -91,7 +94,12 @@ func (a *audit) afterEdge(e *event) bool {
 }
 
 // createdAt is the earliest time at which the event can have been written, by the producer's clock.
-func (t *topic) createdAt(e *event) time.Time { return time.Unix(int64(e.created)-t.clockLead, 0) }
+func (t *topic) createdAt(e *event) time.Time {
+	if !t.clockMeasured {
+		return time.Unix(int64(e.created), 0).Add(-assumedClockLead)
+	}
+	return time.Unix(int64(e.created)-t.clockLead, 0)
+}
 
 // keyHistory summarizes the events of one key whose original record Kafka retains.
 type keyHistory struct {

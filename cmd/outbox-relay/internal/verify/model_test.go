@@ -16,7 +16,7 @@ import (
 )
 
 // model is a table and a topic of one partition, in which retention and compaction can strike at any
-// offset. test/verify covers the real servers.
+// offset. test/e2e covers the real servers.
 type model struct {
 	table   verify.Table
 	rows    []verify.Row

@@ -160,7 +160,7 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 	return nil
 }
 
-// matchDeadLetter matches by id, and also by topic if the dead letter names its final topic.
+// matchDeadLetter matches by id, and also by topic if both the dead letter and the row have a valid one.
 func (a *audit) matchDeadLetter(rec *router.Record) {
 	a.count(&a.progress.Records)
 	if rec.ID() == nil {
@@ -170,7 +170,7 @@ func (a *audit) matchDeadLetter(rec *router.Record) {
 	routed := stage != nil && intended != nil && string(stage.Value) != kafka.StageRoute
 	for i := range a.chunk.withID(a.hasher.id(rec.ID())) {
 		e := &a.chunk.events[i]
-		if !routed || string(intended.Value) == a.targets[e.target].topic.Topic {
+		if topic := a.targets[e.target].topic.Topic; !routed || topic == "" || topic == string(intended.Value) {
 			e.deadLettered = true
 		}
 	}

@@ -32,13 +32,14 @@ type topic struct {
 	named   [verdictCount]int // its examples in the report
 
 	// What the retained records show; see evidence.go.
-	truncated    bool  // a partition's log start offset is above 0
-	compacted    bool  // it is compactable, and offsets are unaccounted for
-	shifted      bool  // retention may have overtaken the read
-	blocked      bool  // an open transaction cut the read short
-	keysInverted bool  // events of one key arrived against their rank
-	maxOvertake  int64 // the largest rank distance by which an event arrived early
-	clockLead    int64 // the most seconds by which a row's time is after its record's timestamp
+	truncated     bool  // a partition's log start offset is above 0
+	compacted     bool  // it is compactable, and offsets are unaccounted for
+	shifted       bool  // retention may have overtaken the read
+	blocked       bool  // an open transaction cut the read short
+	keysInverted  bool  // events of one key arrived against their rank
+	maxOvertake   int64 // the largest rank distance by which an event arrived early
+	clockLead     int64 // the most seconds by which a row's time is after its record's timestamp
+	clockMeasured bool  // at least one row has contributed to clockLead
 }
 
 // partition is the read position in one partition.

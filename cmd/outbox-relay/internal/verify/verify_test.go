@@ -2,6 +2,7 @@ package verify_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -71,6 +72,22 @@ func TestHoleIsFoundDespiteRetention(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})
+	}
+}
+
+// No selected row has a record that would show how far the database's clock is ahead.
+func TestTimeIsEvidenceWithoutMatchingRecords(t *testing.T) {
+	t.Parallel()
+	m := newModel(verify.NoOrder)
+	m.table.TimeColumn = "created_at"
+	m.deliver(m.insert(1))
+	m.deliver(m.insert(2))
+	m.now = m.now.Add(2 * time.Hour)
+	m.insert(3)
+	m.offsets.Start = 1
+	m.rows = slices.Delete(m.rows, 1, 2)
+	if got, want := m.audit(t, oneChunk), (verify.Counts{Rows: 2, Missing: 1, Undecidable: 1, OnlyInKafka: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
