@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // A recovery is a switch to polling and back. It starts with one UPDATE of the progress rows,
@@ -70,9 +71,18 @@ func Recover(ctx context.Context, cfg Config) (cause RecoveryCause, err error) {
 // ErrNoCheckpoint is returned by CheckRecovery until a relay has run with Config.Recover.
 var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with -slot.recover")
 
-// CheckRecovery returns nil if the loss of the slot could be recovered now. It changes nothing.
+// CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
+// speaks against recovering a later loss. The error has the reason SlotLost if the next start
+// would exit despite a usable slot. It changes nothing.
 func CheckRecovery(ctx context.Context, cfg Config) error {
 	return cfg.withCheckpoints(ctx, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+		slot, unusable, err := cfg.readSlot(ctx, conn)
+		if err == nil && unusable == "" && !slot.Active {
+			err = cfg.predictRefusal(ctx, conn, rows, slot)
+		}
+		if err != nil {
+			return err
+		}
 		for _, row := range rows {
 			switch {
 			case row.Mode == string(Polls) && !row.Fresh:
@@ -82,16 +92,46 @@ func CheckRecovery(ctx context.Context, cfg Config) error {
 			case row.Doubt != "":
 				return cfg.storedDoubt(row.Doubt)
 			}
-			reason, err := cfg.obstacle(ctx, conn, &row)
+			found, err := cfg.findObstacle(ctx, conn, &row)
 			if err != nil {
 				return err
 			}
-			if reason != "" {
-				return errors.New(reason)
+			if found.blocks() || found.reason != "" && unusable == "" {
+				return errors.New(found.reason)
 			}
 		}
 		return nil
 	})
+}
+
+// predictRefusal returns the error of a relay that would acquire an idle slot now, distrust it, and be unable to recover.
+func (c *Config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot) (err error) {
+	var cause RecoveryCause
+	for _, row := range rows {
+		if cause == "" && row.Mode == string(Streams) && hasCheckpoint(&row) {
+			if cause, err = c.suspect(ctx, conn, &row, slot); err != nil {
+				return err
+			}
+		}
+	}
+	if cause == "" {
+		return nil
+	}
+	for _, row := range rows {
+		if err := c.checkRecoverable(ctx, conn, &row, cause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRecoverable returns an error of class Human if polling from a row's checkpoint might miss events.
+func (c *Config) checkRecoverable(ctx context.Context, conn *pgx.Conn, row *progress.Row, cause RecoveryCause) error {
+	found, err := c.findObstacle(ctx, conn, row)
+	if err != nil || !found.blocks() {
+		return err
+	}
+	return c.unrecoverable(cause, found)
 }
 
 // withCheckpoints connects, checks the setup and calls do with the progress rows.
@@ -161,67 +201,11 @@ func (c *Config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 			if tag.RowsAffected() == 0 {
 				return ErrModeChanged
 			}
-			reason, err := c.obstacle(ctx, conn, &row)
-			if err != nil {
+			if err := c.checkRecoverable(ctx, conn, &row, cause); err != nil {
 				return err
-			}
-			if reason != "" {
-				return c.unrecoverable(cause, reason)
 			}
 		}
 		return nil
 	})
 	return err == nil, err
-}
-
-// obstacle returns why polling from a row's checkpoint might miss events, or "".
-func (c *Config) obstacle(ctx context.Context, conn *pgx.Conn, row *progress.Row) (string, error) {
-	if row.Doubt != "" {
-		return row.Doubt, nil
-	}
-	t, err := c.store().Describe(ctx, conn, row.OID)
-	if err != nil {
-		return "", err
-	}
-	if !hasCheckpoint(row) {
-		return fmt.Sprintf("%s has no checkpoint yet", t.Name), nil
-	}
-	seen, reset, err := t.CheckRow(ctx, conn, row)
-	switch {
-	case err != nil:
-		return "", err
-	case reset != nil && !reset.Harmless:
-		return "positions were reused: " + reset.Reason, nil
-	case seen.HasAnchor(), seen.Last <= row.Settled():
-		return "", nil
-	case row.Anchor != nil:
-		return anchorDeleted(t), nil
-	case seen.Lowest != 0 && seen.Lowest <= row.Done+1, row.State.Origin != t.Origin:
-		return "", nil
-	}
-	// The table was empty at the checkpoint, and the next position has no row.
-	now, err := t.Activity(ctx, conn)
-	if err != nil || now.Deleted <= row.State.Activity.Deleted && now.Storage == row.State.Activity.Storage {
-		return "", err
-	}
-	return fmt.Sprintf("rows were deleted from %s after the checkpoint", t.Name), nil
-}
-
-func anchorDeleted(t *progress.Table) string {
-	return fmt.Sprintf("the last checkpointed row of %s was deleted, so a job other than outbox-pruner may also delete undelivered rows", t.Name)
-}
-
-func (c *Config) unrecoverable(cause RecoveryCause, reason string) error {
-	label := cause
-	if cause == SlotRecreated || cause == RowsNotStreamed {
-		label = SlotLost
-	}
-	return remedy(replication.Human.Problem(string(label),
-		"replication slot %q %s, and the outbox may not have all missing events: %s. The application must write deleted events again. "+
-			"This statement accepts that, and lets the next start send what the outbox still has", c.Name, causeText[cause], reason),
-		c.fill(toPollingSQL)+replication.Literal(c.Name))
-}
-
-func (c *Config) storedDoubt(doubt string) error {
-	return remedy(fmt.Errorf("%s. Fix that first", doubt), c.fill(`UPDATE $progress SET doubt = NULL WHERE name = `)+replication.Literal(c.Name))
 }

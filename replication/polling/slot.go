@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -69,7 +70,7 @@ func (c *Crossing) checkSlot(ctx context.Context) error {
 			return c.cfg.notMigrated()
 		}
 		if cause == "" && hasCheckpoint(t.polled) {
-			cause, err = c.suspect(ctx, t, pglogrepl.LSN(slot.RestartLSN))
+			cause, err = c.cfg.suspect(ctx, c.conn, t.polled, slot)
 		}
 		return err
 	})
@@ -86,19 +87,18 @@ func (c *Crossing) checkSlot(ctx context.Context) error {
 //
 // PostgreSQL gives a slot no identity. But a new slot's restart_lsn is the WAL position of its
 // creation, so a slot whose restart_lsn is below slot_seen is the one that was streamed then.
-func (c *Crossing) suspect(ctx context.Context, t *crossed, restart pglogrepl.LSN) (cause RecoveryCause, _ error) {
-	row := t.polled
-	numbered, err := c.cfg.store().Describe(ctx, c.conn, t.oid)
+func (c *Config) suspect(ctx context.Context, conn *pgx.Conn, row *progress.Row, slot *start.Slot) (cause RecoveryCause, _ error) {
+	numbered, err := c.store().Describe(ctx, conn, row.OID)
 	if err != nil {
 		return "", err
 	}
-	published, err := publications(ctx, c.conn, t.oid)
+	published, err := publications(ctx, conn, row.OID)
 	switch {
 	case err != nil:
 		return "", err
 	case row.State.Origin != numbered.Origin:
 		return SlotRecreated, nil
-	case restart >= max(row.SlotSeen, row.FilterUntil):
+	case pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
 		cause = SlotRecreated
 	case row.State.Publications != "" && row.State.Publications != published:
 		cause = RowsNotStreamed
@@ -107,13 +107,13 @@ func (c *Crossing) suspect(ctx context.Context, t *crossed, restart pglogrepl.LS
 	}
 
 	// Nothing can be missing if nothing was written since the checkpoint.
-	seen, reset, err := numbered.CheckRow(ctx, c.conn, row)
+	seen, reset, err := numbered.CheckRow(ctx, conn, row)
 	if err != nil || reset != nil || seen.Last > row.Done {
 		return cause, err
 	}
 	var pending bool
-	if err := c.conn.QueryRow(ctx, "SELECT "+c.cfg.store().Undelivered(t.quoted(), t.oid, "true")).Scan(&pending); err != nil {
-		return "", fmt.Errorf("look for undelivered rows in %s: %w", t, err)
+	if err := conn.QueryRow(ctx, "SELECT "+c.store().Undelivered(numbered.SQL("$outbox"), row.OID, "true")).Scan(&pending); err != nil {
+		return "", fmt.Errorf("look for undelivered rows in %s: %w", numbered.Name, err)
 	}
 	if !pending {
 		return "", nil

@@ -37,6 +37,9 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 	text += ". A snapshot resends the rows of the outbox table"
 
 	options, created := "-snapshot.mode when_needed", j.creationColumn()
+	if j.cfg.Recover { // it has no checkpoint yet, and conflicts with when_needed
+		options = "-slot.recover=false " + options
+	}
 	switch {
 	case j.cfg.Selection.OrderBy != "" || j.outboxesHave(j.cfg.Selection.Position, pgtype.Int8OID, pgtype.Int4OID):
 	case created != "":

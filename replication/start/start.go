@@ -29,6 +29,8 @@ type Config struct {
 	PublishUpdates bool
 	// IgnoreUnlisted accepts published tables that look like an outbox but are not in Tables.
 	IgnoreUnlisted bool
+	// Recover says that slot.recover is set, which the advice for a lost slot must turn off.
+	Recover bool
 
 	// Routable tells why rows of an outbox table, as the publication shows it, cannot be
 	// relayed; nil asks nobody. It is called from several goroutines.
@@ -348,7 +350,9 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 // another in its place, the slot decides where to start.
 func (s *Session) prove(ctx context.Context, f *Facts) (err error) {
 	s.memory.Proven, err = s.link.Has(ctx, s.memory.Position.Last)
-	if err == nil && !s.memory.Proven {
+	if replication.Reason(err) == "slot_active" {
+		err = nil // another relay was faster; the proof is repeated once the slot is free
+	} else if err == nil && !s.memory.Proven {
 		s.report.HistoryChanged(s.memory.Position, f.History)
 		s.memory.Position = replication.Position{}
 	}

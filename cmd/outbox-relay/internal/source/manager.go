@@ -47,6 +47,7 @@ type Manager struct {
 func NewManager(cfg Config) *Manager {
 	cfg.Polling = new(*cfg.Polling)
 	cfg.Polling.Log, cfg.Polling.Recover = cfg.Log, cfg.Recover
+	cfg.Replication.Recover = cfg.Recover
 	board := &board{view: view{mode: cfg.Mode}}
 	return &Manager{cfg: cfg, board: board, report: newReporter(cfg, board)}
 }

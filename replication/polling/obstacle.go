@@ -1,0 +1,89 @@
+package polling
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// obstacle is evidence that polling from a checkpoint might miss events. The zero value is none.
+type obstacle struct {
+	reason string
+	// latent means that nothing was written since the checkpoint, so nothing can be missing yet.
+	latent bool
+	// repair is the statement that resolves reused positions. Other obstacles can only be accepted.
+	repair string
+}
+
+func (o obstacle) blocks() bool { return o.reason != "" && !o.latent }
+
+// findObstacle compares a row's checkpoint with its table.
+func (c *Config) findObstacle(ctx context.Context, conn *pgx.Conn, row *progress.Row) (none obstacle, _ error) {
+	if row.Doubt != "" {
+		return obstacle{reason: row.Doubt}, nil
+	}
+	t, err := c.store().Describe(ctx, conn, row.OID)
+	if err != nil {
+		return none, err
+	}
+	if !hasCheckpoint(row) {
+		return obstacle{reason: fmt.Sprintf("%s has no checkpoint yet", t.Name)}, nil
+	}
+	seen, reset, err := t.CheckRow(ctx, conn, row)
+	if err != nil {
+		return none, err
+	}
+	idle := seen.Last <= row.Settled()
+	switch {
+	case reset != nil && reset.Mixed:
+		return obstacle{reason: "positions were reused: " + reset.Reason, repair: c.store().Repair(t, row)}, nil
+	case reset != nil && !reset.Harmless:
+		return obstacle{reason: "positions were reused: " + reset.Reason}, nil
+	case seen.HasAnchor():
+		return none, nil
+	case row.Anchor != nil:
+		return obstacle{reason: anchorDeleted(t), latent: idle}, nil
+	case idle, seen.Lowest != 0 && seen.Lowest <= row.Done+1, row.State.Origin != t.Origin:
+		return none, nil
+	}
+	// The table was empty at the checkpoint, and the next position has no row.
+	now, err := t.Activity(ctx, conn)
+	if err != nil || now.Deleted <= row.State.Activity.Deleted && now.Storage == row.State.Activity.Storage {
+		return none, err
+	}
+	return obstacle{reason: fmt.Sprintf("rows were deleted from %s after the checkpoint", t.Name)}, nil
+}
+
+func anchorDeleted(t *progress.Table) string {
+	return fmt.Sprintf("the last checkpointed row of %s was deleted, so a job other than outbox-pruner may also delete undelivered rows", t.Name)
+}
+
+// unrecoverable is the error that exits with code 3, with the statement after which the next start continues.
+func (c *Config) unrecoverable(cause RecoveryCause, found obstacle) error {
+	label, readable := cause, cause == SlotRecreated || cause == RowsNotStreamed
+	if readable {
+		label = SlotLost
+	}
+	problem := func(advice string) error {
+		return replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events: %s. %s",
+			c.Name, causeText[cause], found.reason, advice)
+	}
+	if found.repair != "" {
+		return remedy(problem("Raise the sequence and let the next start send every row from the first reused position, "+
+			"with duplicates and possibly out of order"), found.repair)
+	}
+	advice := "The application must write undelivered events again if their rows were deleted. "
+	if readable { // after polling, the stream's filter would discard them
+		advice += "The slot may still hold some of them, so first let a relay with -slot.recover=false catch up, and stop it. "
+	}
+	return remedy(problem(advice+"Then let the next start send what the outbox still has"), c.fill(toPollingSQL)+replication.Literal(c.Name))
+}
+
+func (c *Config) storedDoubt(doubt string) error {
+	return remedy(fmt.Errorf("%s. Leave cleanup to outbox-pruner and publish all columns. Then clear this condition", doubt),
+		c.fill(`UPDATE $progress SET doubt = NULL WHERE name = `)+replication.Literal(c.Name))
+}

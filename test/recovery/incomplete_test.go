@@ -1,0 +1,198 @@
+package recovery_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+)
+
+// requireWarning requires the log, the metric, /status and -check to report that a lost slot
+// could not be recovered, while events still flow. It returns the log line.
+func (r *rig) requireWarning(reason string) procs.Line {
+	r.t.Helper()
+	line := r.awaitLog(0, "a lost replication slot could not be recovered")
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
+	for _, text := range []string{line.Text, r.relay.Get(r.t, "/status")} {
+		if !strings.Contains(text, reason) {
+			r.t.Errorf("%q is not in %s", reason, text)
+		}
+	}
+	r.Relay("-check").MustEnd(r.t, 0, "would not survive a failover", reason)
+	r.AwaitDelivery()
+	return line
+}
+
+// requireRefusal requires exit code 3 from the running relay, from -check and from another start.
+func (r *rig) requireRefusal(reason string) {
+	r.t.Helper()
+	r.relay.MustEnd(r.t, exitOperator, reason)
+	r.Relay("-check").MustEnd(r.t, exitOperator)
+	r.relay = r.Relay()
+	r.relay.MustEnd(r.t, exitOperator, reason)
+}
+
+var (
+	printedSQL     = regexp.MustCompile(`run:\n((?:\t.*\n?)+)`)
+	printedOptions = regexp.MustCompile(`start once with:\n\t(.*)`)
+)
+
+// followAdvice executes the SQL in the error of a log line.
+func (r *rig) followAdvice(line procs.Line) {
+	r.t.Helper()
+	message, _ := procs.LineField(line.Text, "error")
+	match := printedSQL.FindStringSubmatch(message)
+	if match == nil {
+		r.t.Fatalf("no SQL in %s", line.Text)
+	}
+	r.Exec(match[1])
+}
+
+// resumeAsAdvised executes the SQL with which the relay exited, and starts it again.
+func (r *rig) resumeAsAdvised() {
+	r.t.Helper()
+	r.followAdvice(r.awaitLog(0, `"exit_code":3`))
+	r.restart()
+	r.AwaitWrites()
+	r.awaitCheckpoint()
+}
+
+// requireMissingOnly requires that exactly the events with these ids did not arrive.
+func (r *rig) requireMissingOnly(ids ...string) {
+	r.t.Helper()
+	report := r.Judge()
+	if len(report.Missing) != len(ids) {
+		r.t.Fatalf("want %d missing events: %s", len(ids), report)
+	}
+	report.Missing = slices.DeleteFunc(report.Missing, func(c judge.Committed) bool { return slices.Contains(ids, c.ID) })
+	r.must(report.AtLeastOnce())
+}
+
+func (r *rig) insertThenDelete() {
+	r.t.Helper()
+	r.Exec(r.InsertSQL() + `; DELETE FROM outbox WHERE position = currval('outbox_position_seq')`)
+}
+
+func TestInsertThenDelete(t *testing.T) {
+	t.Parallel()
+	const reason = "right after they are inserted"
+	r := start(t, deployment.Config{})
+	r.insertThenDelete()
+	r.followAdvice(r.requireWarning(reason))
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
+
+	r.insertThenDelete()
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
+	r.dropSlotInOutage()
+	r.requireRefusal(reason)
+	r.resumeAsAdvised()
+	r.RequireDelivered()
+}
+
+// Polling cannot see the deleted event, and the stream after polling would discard it.
+func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{})
+	r.insertThenDelete()
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
+	r.Outage(func() {
+		r.DropSlot()
+		r.CreateSlot()
+		r.insertThenDelete()
+	})
+	r.relay.MustEnd(t, exitOperator, "may have been recreated", "-slot.recover=false")
+	drain := r.Relay("-slot.recover=false").Streaming(t)
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", drain.Done())
+	drain.Stop(t)
+	r.resumeAsAdvised()
+	r.requireComplete()
+}
+
+func TestForeignCleanupJob(t *testing.T) {
+	t.Parallel()
+	const reason = "a job other than outbox-pruner"
+	r := start(t, deployment.Config{})
+	r.StopWriting()
+	r.awaitCheckpoint()
+	r.Exec(`DELETE FROM outbox`)
+	r.requireWarning(reason)
+
+	var deleted string
+	r.Outage(func() {
+		deleted = deployment.Query[string](r.Deployment, r.InsertSQL()+` RETURNING id::text`)
+		r.Exec(`DELETE FROM outbox`)
+		r.StartWriting()
+		r.DropSlot()
+	})
+	r.requireRefusal(reason)
+	r.resumeAsAdvised()
+	r.requireMissingOnly(deleted)
+}
+
+func TestSequenceResetIsReportedWhileStreaming(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{})
+	r.StopWriting()
+	r.awaitCheckpoint()
+	r.Exec(`SELECT setval('outbox_position_seq', 1)`)
+	r.requireWarning("was set back")
+	r.Outage(func() {
+		r.StartWriting()
+		r.DropSlot()
+	})
+	r.requireRefusal("positions")
+	r.resumeAsAdvised()
+	r.requireComplete()
+}
+
+// Logical replication does not copy sequences, so green numbers its rows from 1 again.
+func TestBlueGreenSwitchWithoutSetval(t *testing.T) {
+	t.Parallel()
+	binaries := completeBinaries(t, newestMajor)
+	r := start(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}})
+	green := r.newGreen(binaries)
+	r.Outage(func() {
+		r.cutOver(green)
+		r.StartWriting()
+	})
+	r.requireRefusal("positions")
+	r.resumeAsAdvised()
+	r.requireComplete()
+}
+
+// The position that the setup SQL stores is no checkpoint: older events may wait in the slot.
+func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.New(t, deployment.Config{}), t: t}
+	r.Relay("-slot.create").Streaming(t).Stop(t)
+	r.StartWriting()
+	r.ApplyDDL("-slot.recover")
+	r.Relay("-slot.recover", "-check").MustEnd(t, 0, "no checkpoint yet")
+	r.DropSlot()
+	r.relay = r.Relay("-slot.recover")
+	r.relay.MustEnd(t, exitOperator, "does not exist")
+
+	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
+	advice := printedOptions.FindStringSubmatch(message)
+	if advice == nil {
+		t.Fatalf("no options in %s", message)
+	}
+	once := r.Relay(append([]string{"-slot.recover"}, strings.Fields(advice[1])...)...).Listening(t)
+	once.AwaitReady(t)
+	r.AwaitDelivery()
+	once.Stop(t)
+	r.relay = r.Relay("-slot.recover").Listening(t)
+	r.awaitCheckpoint()
+	r.requireComplete() // rows from before the setup have no position
+}
+
+func TestLogicalMessagesAreRejectedAtStartup(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, deployment.Config{})
+	r.Relay("-message.prefix.include.list", "outbox").MustEnd(t, exitConfig, "slot.recover", "exist only in the WAL")
+}
