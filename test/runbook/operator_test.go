@@ -1,0 +1,196 @@
+package runbook_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+)
+
+// procedures has a test for each section with code blocks. The test must execute all of them.
+var procedures = map[string]func(*testing.T, *section){
+	"Runbook":                   testHeadroomQuery,
+	"OutboxRelayGone":           testDropRetiredSlot,
+	"Releasing the slot":        testReleaseSlot,
+	"Repairing the publication": testRepairPublication,
+	manualRecovery:              testManualRecovery,
+	"OutboxRelaySlotCreated":    testSlotCreated,
+	"OutboxRelaySlotInDanger":   testRaiseWALLimit,
+	"Ending a long transaction": testEndLongTransaction,
+	"OutboxRelayDeadLetters":    testResendDeadLetters,
+	"OutboxRelaySlotUnobserved": testRaiseConnectionLimit,
+	"OutboxRelayUpdatesIgnored": testStopPublishingUpdates,
+	"OutboxPrunerFailing":       testRestorePrunerPrivileges,
+	"OutboxPrunerRowsUnproven":  testReleaseUnprovenRows,
+}
+
+func TestProcedures(t *testing.T) {
+	for heading, test := range procedures {
+		t.Run(heading, func(t *testing.T) {
+			t.Parallel()
+			test(t, findSection(t, heading))
+		})
+	}
+}
+
+func findSection(t *testing.T, heading string) *section {
+	t.Helper()
+	sections := readPage(t, pagePath)
+	i := slices.IndexFunc(sections, func(s *section) bool { return s.heading == heading })
+	if i < 0 {
+		t.Fatalf("the runbook has no section %q", heading)
+	}
+	return sections[i]
+}
+
+// timedTable has a time column and no position column.
+const timedTable = `CREATE TABLE outbox (` + deployment.Columns + `, created_at timestamptz NOT NULL DEFAULT clock_timestamp(), PRIMARY KEY (id))`
+
+// operator follows sections of the runbook in a deployment.
+type operator struct {
+	*deployment.Deployment
+	t     *testing.T
+	relay *proctest.Relay
+
+	variables string  // shell assignments that precede every block
+	pending   []block // not executed yet
+}
+
+// newOperator starts a relay and the application. The test fails unless it executes the whole section.
+func newOperator(t *testing.T, s *section, config deployment.Config) *operator {
+	t.Helper()
+	if config.Table == "" {
+		config.Table = timedTable
+	}
+	o := &operator{Deployment: deployment.New(t, config), t: t, pending: s.blocks}
+	t.Cleanup(func() {
+		if len(o.pending) > 0 && !t.Failed() {
+			t.Errorf("this block was not executed:\n%s", o.pending[0].text)
+		}
+	})
+	o.CreateSlot()
+	o.relay = o.Relay().Streaming(t)
+	o.StartWriting()
+	o.AwaitDelivery()
+	return o
+}
+
+// follow continues with a section that the current one links to.
+func (o *operator) follow(heading string) {
+	o.pending = append(o.pending, findSection(o.t, heading).blocks...)
+}
+
+func (o *operator) set(name, value string) {
+	o.variables += name + "=" + shell.Quote(value) + "\n"
+}
+
+// setSinceToNow sets SINCE to the start of the oldest transaction whose events may be undelivered.
+func (o *operator) setSinceToNow() {
+	o.t.Helper()
+	o.set("SINCE", deployment.Query[string](o.Deployment, `SELECT min(xact_start)::text FROM pg_stat_activity WHERE usename = 'postgres'`))
+	o.AwaitDelivery()
+}
+
+func (o *operator) take() block {
+	o.t.Helper()
+	if len(o.pending) == 0 {
+		o.t.Fatal("the section has no further block")
+	}
+	b := o.pending[0]
+	o.pending = o.pending[1:]
+	return b
+}
+
+// next executes the next block and returns its output. The comment before a block says how:
+//
+//	yours    assigns example values; those that the test has set take precedence
+//	stays    starts the relay
+//	exits N  ends with that code
+func (o *operator) next() (output string) {
+	o.t.Helper()
+	b := o.take()
+	script, wantCode := o.variables+b.text, 0
+	code, exits := strings.CutPrefix(b.mark, "exits ")
+	switch {
+	case b.language == "sql":
+		script = `psql "$ADMIN_URL" -X -v ON_ERROR_STOP=1 -c ` + shell.Quote(b.text)
+	case b.language != "sh":
+		o.t.Fatalf("cannot execute a block in language %q:\n%s", b.language, b.text)
+	case b.mark == "yours":
+		o.variables = o.variables + b.text + o.variables
+		return ""
+	case b.mark == "stays":
+		o.startRelay(b)
+		return ""
+	case exits:
+		var err error
+		wantCode, err = strconv.Atoi(code)
+		o.must(err)
+	}
+	output, got := o.Shell(script)
+	if got != wantCode {
+		o.t.Fatalf("exit code %d, want %d, from\n%s\n%s", got, wantCode, script, output)
+	}
+	return output
+}
+
+func (o *operator) startRelay(b block) {
+	o.t.Helper()
+	config := procs.Config{Path: "bash", Args: []string{"-euc", o.variables + "exec " + b.text}, Dir: o.Dir, Env: o.Env()}
+	o.relay = (&proctest.Relay{Proc: proctest.StartProgram(o.t, config)}).Streaming(o.t)
+}
+
+// requireOutput executes the next block, whose output must contain each of the words.
+func (o *operator) requireOutput(words ...string) {
+	o.t.Helper()
+	output := o.next()
+	for _, word := range words {
+		if !strings.Contains(output, word) {
+			o.t.Fatalf("%q is not in the output:\n%s", word, output)
+		}
+	}
+}
+
+// requireComplete requires every event to have arrived, in any order.
+func (o *operator) requireComplete() {
+	o.t.Helper()
+	report := o.Judge()
+	report.Inversions = nil
+	o.must(report.AtLeastOnce())
+}
+
+// requireNewestLast requires each key's last record to be its newest event. The writers must have stopped.
+func (o *operator) requireNewestLast() {
+	o.t.Helper()
+	if stale := judge.StaleKeys(o.Committed(), o.Consumer.Records()); len(stale) > 0 {
+		o.t.Errorf("keys that end on an old event: %v", stale)
+	}
+}
+
+func (o *operator) metric(name string) float64 {
+	o.t.Helper()
+	var sum float64
+	for line := range strings.Lines(o.relay.Get(o.t, "/metrics")) {
+		if strings.HasPrefix(line, "outbox_relay_"+name+"{") {
+			var value float64
+			_, err := fmt.Sscan(line[strings.LastIndex(line, " "):], &value)
+			o.must(err)
+			sum += value
+		}
+	}
+	return sum
+}
+
+func (o *operator) must(err error) {
+	o.t.Helper()
+	if err != nil {
+		o.t.Fatal(err)
+	}
+}
