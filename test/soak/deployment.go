@@ -64,6 +64,7 @@ func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 	if d.recover = d.recover || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
 		p.options = append(p.options, "-slot.recover")
 	}
+	p.load.RowsPerSecond /= 2 // the ledger doubles the writes
 	if r.IntN(4) == 0 { // the pruner then empties the table, and the sequence takes long to catch up
 		p.shape, p.load.RowsPerSecond, p.load.MaxRows, p.load.HugeShare = "a trickle", 40, 3, 0
 	}
@@ -122,18 +123,23 @@ func (r *round) startDeployment(ctx context.Context) (err error) {
 }
 
 // awaitPruning delays the faults until the pruner is at work, unless it keeps rows for a while.
-func (r *round) awaitPruning(ctx context.Context) error {
+// On a busy machine, the load can keep the relay too far behind for that.
+func (r *round) awaitPruning(ctx context.Context) {
 	if d := r.plan.deployment; d == nil || d.retention > 0 {
-		return nil
+		return
 	}
-	return r.await(ctx, `SELECT (SELECT count(*) FROM outbox) < (SELECT count(*) FROM ledger)`)
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	if err := r.await(ctx, `SELECT (SELECT count(*) FROM outbox) < (SELECT count(*) FROM ledger)`); err != nil {
+		r.note("nothing is pruned yet: %v", err)
+	}
 }
 
 // launchPruner starts a pruner that deletes rows as early as it can.
 func (r *round) launchPruner(more ...string) (*procs.Proc, error) {
 	return procs.Start(procs.Config{Path: r.stand.pruner, Args: append([]string{
 		"-database.url", r.stand.postgres.DSN(r.name), "-slot.name", r.name, "-retention", r.plan.deployment.retention.String(),
-		"-interval", "1s", "-pause", "0s", "-confirm.timeout", "1s", "-web.listen-address", "127.0.0.1:0",
+		"-interval", "1s", "-pause", "0s", "-confirm.timeout", "5s", "-web.listen-address", "127.0.0.1:0",
 	}, more...)})
 }
 

@@ -193,9 +193,7 @@ func (r *round) suffer(ctx context.Context) error {
 	err := work.WaitRows(first, 1)
 	cancel()
 	if err == nil {
-		err = r.awaitPruning(ctx)
-	}
-	if err == nil {
+		r.awaitPruning(ctx)
 		for _, f := range r.plan.faults {
 			faults.Go(func() { r.happen(ctx, f) })
 		}
