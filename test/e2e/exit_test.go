@@ -78,7 +78,7 @@ func TestStopSucceedsWhereNothingIsUnacked(t *testing.T) {
 		}},
 		{"Kafka is away", func(t *testing.T) *proctest.Relay {
 			p := newRig(t, setup{dead: true}).stream(t)
-			p.Await(t, 0, "Kafka does not take records, retrying")
+			p.Await(t, 0, "cannot send to Kafka, retrying")
 			return p
 		}},
 	}

@@ -46,7 +46,7 @@ var betterCases = map[string]better{
 	},
 	"conv-dbz-bytearray": {
 		reason: "Debezium's ByteArrayConverter does not take what its own connector makes of bytea, and fails at the first row",
-		code:   exitConfiguration, says: "what works with bytea is BinaryDataConverter",
+		code:   exitConfiguration, says: "for bytea, use BinaryDataConverter",
 	},
 	"field-missing-key": {
 		reason: "Debezium fails at the first row; the table shows at once that the column is missing",

@@ -92,7 +92,7 @@ func TestC_OlderEventDelayed(t *testing.T) {
 		s.kafka.Set(faultproxy.ToServer, faultproxy.Faults{Stall: true})
 		mark := r.Mark()
 		s.within(t, func(ctx context.Context, tx pgx.Tx) error { return service.Place(ctx, tx, "late", 1000) })
-		r.Await(t, mark, "Kafka does not take records, retrying") // the older event's time is up
+		r.Await(t, mark, "cannot send to Kafka, retrying") // the older event's time is up
 		for range 20 {
 			s.within(t, func(ctx context.Context, tx pgx.Tx) error { return service.Add(ctx, tx, "late", 10) })
 		}
