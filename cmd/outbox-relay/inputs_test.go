@@ -100,27 +100,31 @@ func TestQuotesAndCommentsInOwnFiles(t *testing.T) {
 func TestMalformedFilesNameLineAndCause(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{
-		"slot.name: abc\nmode: polling\n":                      ":1: not of the form name=value; write slot.name=VALUE",
-		"database.hostname: db\nmode=polling\n":                ":1: not of the form name=value; write database.hostname=VALUE",
-		"slot.create\n":                                        ":1: not of the form name=value; write slot.create=true",
-		"-slot.name abc\n":                                     ":1: not of the form name=value; write slot.name=VALUE",
-		"Relay settings\nslot.name=abc\n":                      ":1: not of the form name=value",
-		"mode=polling\ntopic.prefix=\"shop\n":                  ":2: topic.prefix: the opening quote is not closed",
-		"topic.prefix=“shop”\n":                                ":1: topic.prefix: the value is in typographic quotes",
-		"topic.prefix=shop ; the name\n":                       ":1: topic.prefix: only # starts a comment",
-		"-topic.prefix=shop \\\n":                              ":1: topic.prefix: a line cannot be continued",
-		"topic.prefix=caf\xe9\n":                               ":1: topic.prefix: the value is not valid UTF-8",
-		"m\x00o\x00d\x00e\x00":                                 "UTF-16 without a byte order mark",
-		"database.url postgres://u:hunter2@h/d?sslmode=x\n":    ":1: not of the form name=value; write database.url=VALUE",
-		"mode=polling\npostgres://u:hunter2@h/d?sslmode=x\n":   ":2: not of the form name=value",
-		"ssl.keystore.key=-----BEGIN\nhunter2AAAA==\n":         ":2: not of the form name=value",
-		"database.url=mysql://u:hunter2@h/d?a=b\n":             ":1: database.url: unsupported URL",
-		"database.hostname=postgres://u:hunter2@h/d\n":         ":1: database.hostname: is not a host name",
-		"bootstrap.servers=SSL://kafka\n":                      `:1: bootstrap.servers: "kafka" is not host:port`,
-		"// the connector\n" + connectorJSON:                   "line 1: invalid JSON: comments are not allowed",
-		"# the connector\n" + connectorJSON:                    "line 1: invalid JSON: comments are not allowed",
-		strings.TrimSuffix(connectorJSON, "}}") + ",}}":        "line 6: invalid JSON: remove the comma",
-		"DEBEZIUM_SINK_TYPE=kafka\nDEBEZIUM_TRANSFORMS: abc\n": "line 2: not of the form NAME=value",
+		"slot.name: abc\nmode: polling\n":                       ":1: not of the form name=value; write slot.name=VALUE",
+		"database.hostname: db\nmode=polling\n":                 ":1: not of the form name=value; write database.hostname=VALUE",
+		"slot.create\n":                                         ":1: not of the form name=value; write slot.create=true",
+		"-slot.name abc\n":                                      ":1: not of the form name=value; write slot.name=VALUE",
+		"Relay settings\nslot.name=abc\n":                       ":1: not of the form name=value",
+		"mode=polling\ntopic.prefix=\"shop\n":                   ":2: topic.prefix: the opening quote is not closed",
+		"topic.prefix=“shop”\n":                                 ":1: topic.prefix: the value is in typographic quotes",
+		"topic.prefix=shop ; the name\n":                        ":1: topic.prefix: only # starts a comment",
+		"-topic.prefix=shop \\\n":                               ":1: topic.prefix: a line cannot be continued",
+		"topic.prefix=caf\xe9\n":                                ":1: topic.prefix: the value is not valid UTF-8",
+		"m\x00o\x00d\x00e\x00":                                  "UTF-16 without a byte order mark",
+		"database.url postgres://u:hunter2@h/d?sslmode=x\n":     ":1: not of the form name=value; write database.url=VALUE",
+		"mode=polling\npostgres://u:hunter2@h/d?sslmode=x\n":    ":2: not of the form name=value",
+		"ssl.keystore.key=-----BEGIN\nhunter2AAAA==\n":          ":2: not of the form name=value",
+		"database.url=mysql://u:hunter2@h/d?a=b\n":              ":1: database.url: unsupported URL",
+		"database.hostname=postgres://u:hunter2@h/d\n":          ":1: database.hostname: is not a host name",
+		"bootstrap.servers=SSL://kafka\n":                       `:1: bootstrap.servers: "kafka" is not host:port`,
+		"```json\n" + connectorJSON + "\n```\n":                 "line 1: remove the Markdown code fence",
+		"spec:\n\tconfig: {}\n":                                 "line 2: invalid YAML: indent with spaces",
+		"spec:\n  config:\u00a0\n    transforms: a\n":           "line 2: replace the non-breaking space",
+		"transforms=a\nconnector.class=\"PostgresConnector\"\n": "quotes are part of the value",
+		"// the connector\n" + connectorJSON:                    "line 1: invalid JSON: comments are not allowed",
+		"# the connector\n" + connectorJSON:                     "line 1: invalid JSON: comments are not allowed",
+		strings.TrimSuffix(connectorJSON, "}}") + ",}}":         "line 6: invalid JSON: remove the comma",
+		"DEBEZIUM_SINK_TYPE=kafka\nDEBEZIUM_TRANSFORMS: abc\n":  "line 2: not of the form NAME=value",
 	} {
 		code, output := printFiles(t, content)
 		if code != daemon.Config || !strings.Contains(output, want) || strings.Contains(output, "hunter2") {
@@ -148,12 +152,15 @@ func TestMistypedOptionIsAnErrorInEveryCommand(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{
 		"-print-ddl", "-print-ddl=inbox", "-print-metrics", "-print-options", "-print-man", "-completion", "-healthcheck", "-healthcheck.live",
-		"-version", "-help", "-check", "-resend=true", "-verify=true",
+		"-version", "-check", "-resend=true", "-verify=true",
 	} {
 		code, stdout, stderr := execute(t, nil, "-mdoe=polling", command)
 		if code != daemon.Config || stdout != "" || !strings.Contains(stderr, "did you mean -mode?") {
 			t.Errorf("%s: exit %d, stdout %q, stderr %q", command, code, stdout, stderr)
 		}
+	}
+	if code, stdout, stderr := execute(t, nil, "-mdoe=polling", "-help"); code != daemon.Config || !strings.Contains(stdout, "-mode") || stderr == "" {
+		t.Errorf("-help: exit %d, stderr %q", code, stderr)
 	}
 	if code, _, _ := execute(t, nil, "-mdoe=polling", "-config.print"); code != daemon.Config {
 		t.Errorf("-config.print: exit %d", code)

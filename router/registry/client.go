@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // newClients returns one client per URL. A single sr.Client would fail over only after a
@@ -38,12 +40,28 @@ func (s *side) withFailover(request func(*sr.Client) error) error {
 			s.healthy.Store(int32(i))
 			return err
 		}
+		if errors.As(err, new(*DeniedError)) {
+			err = fmt.Errorf("%w%s", err, s.secretHint())
+		}
 		if failures != nil {
 			err = fmt.Errorf("%w; %w", failures, err)
 		}
 		failures = err
 	}
 	return failures
+}
+
+// secretHint points out a password or token that looks like an editing mistake.
+func (c *Config) secretHint() string {
+	for _, read := range []func() (string, error){c.User, c.Token} {
+		if read == nil {
+			continue
+		}
+		if secret, err := read(); err == nil {
+			return textfile.SecretHint(secret)
+		}
+	}
+	return ""
 }
 
 // obtain registers or looks up a schema. Any error but a RefusedError is an outage.

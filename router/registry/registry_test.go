@@ -259,7 +259,7 @@ func TestKeyOfADeadLetterIsReadableWithTheLatestVersion(t *testing.T) {
 func TestWrongPasswordIsSaid(t *testing.T) {
 	fake := srfake.New(srfake.WithAuth("Basic cmVsYXk6czNjcmV0Ong=")) // relay:s3cret:x
 	t.Cleanup(fake.Close)
-	for password, want := range map[string]bool{"s3cret:x": true, "wrong": false} {
+	for password, want := range map[string]bool{"s3cret:x": true, "wrong": false, "s3cret:x\n": false} {
 		c := registry.Config{URLs: []string{fake.URL()}, AutoRegister: true, Strategy: registry.Strategies[0],
 			User: func() (string, error) { return "relay:" + password, nil }}
 		r, err := registry.New(&c, nil, zerolog.Nop(), func(string) {})
@@ -269,6 +269,9 @@ func TestWrongPasswordIsSaid(t *testing.T) {
 		err = r.Greet(t.Context())
 		var denied *registry.DeniedError
 		if ok := !errors.As(err, &denied); ok != want || !ok && (!strings.Contains(err.Error(), "basic.auth.user.info") || strings.Contains(err.Error(), password)) {
+			t.Errorf("password %q: got %v", password, err)
+		}
+		if hinted := strings.Contains(fmt.Sprint(err), "line break"); hinted != strings.HasSuffix(password, "\n") {
 			t.Errorf("password %q: got %v", password, err)
 		}
 	}

@@ -251,7 +251,7 @@ func rights(t *testing.T, c *cluster) {
 	user := users["mTLS"]
 	check(t, exitConfig, "--operation Describe --operation Write --topic "+o.topic, nil, args...) // or Write alone, which implies it
 	c.allow(t, user, o.topic, kmsg.ACLOperationDescribe)
-	check(t, exitConfig, "right Write on topic "+o.topic, nil, args...)
+	check(t, exitConfig, "ACL Write on topic "+o.topic, nil, args...)
 	c.allow(t, user, o.topic, kmsg.ACLOperationWrite)
 	check(t, 0, "--operation DescribeConfigs --topic "+o.topic, nil, args...)
 	creating := append(args, "-route.topic.replacement", o.topic+".new", "-topic.creation.enable")

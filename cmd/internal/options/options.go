@@ -30,7 +30,8 @@ type InfoError struct {
 	// environment and in name=value files; nil for nothing.
 	Malformed *MistakesError
 
-	text Text
+	text    Text
+	failure error // returned after the text is printed
 }
 
 // Text is what an option prints.
@@ -47,7 +48,7 @@ func (e *InfoError) Answer(ctx context.Context, w io.Writer) error {
 	if _, err := fmt.Fprintln(w, strings.TrimSuffix(text, "\n")); err != nil {
 		return fmt.Errorf("write the output of -%s: %w", e.Name, err)
 	}
-	return nil
+	return e.failure
 }
 
 // Program is what the help tells about the program besides its options.
@@ -92,7 +93,7 @@ func New(program Program) *Set {
 	}
 	g := s.Group("This program")
 	g.List(new([]string), configName, nil, "`file` of name=value lines; can be repeated, and later files take precedence")
-	g.Info("help", "print the common or all options, and exit", s.help, "common", "all")
+	g.Info(helpName, "print the common or all options, and exit", s.help, "common", "all")
 	g.Info("version", "print the version and exit", func(context.Context, *InfoError) (string, error) {
 		return fmt.Sprintf("%s %s (%s)", program.Name, program.Version, runtime.Version()), nil
 	})
@@ -102,7 +103,10 @@ func New(program Program) *Set {
 	return s
 }
 
-const configName = "config" // is needed before the others can be read
+const (
+	configName = "config" // is needed before the others can be read
+	helpName   = "help"
+)
 
 // Group returns the group with this title, which Usage prints above its options. Groups keep the order in which
 // they were first asked for; "This program", which New makes, comes last.
@@ -146,6 +150,9 @@ func (s *Set) Parse(args, env []string) error {
 	}
 	mistakes = append(mistakes, s.broken()...)
 	switch info := s.asked(line); {
+	case info != nil && len(lineMistakes) > 0 && info.Name == helpName: // The help shows how to fix them.
+		info.failure = s.report(lineMistakes)
+		return info
 	case info != nil && len(lineMistakes) > 0:
 		return s.report(lineMistakes)
 	case info != nil:

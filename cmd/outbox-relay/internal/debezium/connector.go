@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/options"
+	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // checkClass refuses connectors for other databases. What else is wrong is found all the same.
@@ -21,7 +22,9 @@ func (im *importer) checkClass() {
 	case "PostgresCdcSource", "PostgresCdcSourceV2":
 		im.notice(s.src, "Confluent Cloud's managed Debezium connector; its Cloud-specific options are not imported")
 	default:
-		if ok {
+		if _, quoted := textfile.Unquote(class); quoted {
+			im.fail(s.src, "quotes are part of the value in a properties file; remove them")
+		} else if ok {
 			im.fail(s.src, "%s is not Debezium's PostgreSQL connector (io.debezium.connector.postgresql.PostgresConnector)", class)
 		}
 	}
@@ -86,7 +89,7 @@ func (im *importer) setDefaults() {
 func (im *importer) readPlugin(_ *Option, s setting) {
 	plugin, ok := im.logic(s)
 	if plugin = strings.ToLower(strings.TrimSpace(plugin)); ok && plugin != "pgoutput" {
-		im.refuse(s.src, []string{"slot.name"}, "the slot uses the plugin %s, but the relay only supports pgoutput. "+
+		im.refuse(s.src, []string{"slot.name"}, "the slot uses the plugin %q, but the relay only supports pgoutput. "+
 			"Let Debezium drain the slot, then use a new one", plugin)
 	}
 }

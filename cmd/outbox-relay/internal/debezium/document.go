@@ -70,7 +70,6 @@ func (f *finder) read(content []byte, offset int) {
 			return
 		}
 		f.take("", settings)
-		return
 	case jsonSyntax:
 		doc, err := parseJSON(content)
 		if err != nil {
@@ -79,6 +78,14 @@ func (f *finder) read(content []byte, offset int) {
 		}
 		f.shift(doc, offset)
 		f.walk(doc, "")
+	case yamlSyntax:
+		f.readYAML(content, offset)
+	}
+}
+
+func (f *finder) readYAML(content []byte, offset int) {
+	if line := lineOf(pastedSpace, content); line > 0 { // YAML would read it as part of a key or value.
+		f.fail(fmt.Errorf("line %d: replace the non-breaking space with a space", line))
 		return
 	}
 	for dec := yaml.NewDecoder(bytes.NewReader(content)); ; {
@@ -91,7 +98,7 @@ func (f *finder) read(content []byte, offset int) {
 			f.fail(errTemplate)
 			return
 		case err != nil:
-			f.fail(fmt.Errorf("%sinvalid YAML; check its indentation and quotes", yamlLine.FindString(err.Error()))) // the rest may quote a secret
+			f.fail(explainYAML(err, content))
 			return
 		}
 		f.shift(&doc, offset)
@@ -103,7 +110,32 @@ func (f *finder) read(content []byte, offset int) {
 	}
 }
 
-var yamlLine = regexp.MustCompile(`line \d+: `)
+var (
+	yamlLine    = regexp.MustCompile(`line \d+: `)
+	pastedSpace = regexp.MustCompile(`(?m)^[ -]*(?:[\w./-]+: *)?\x{a0}`)
+	codeFence   = regexp.MustCompile("(?m)^```")
+	tabIndent   = regexp.MustCompile(`(?m)^ *\t`)
+)
+
+// lineOf returns the line of the first match, or 0.
+func lineOf(pattern *regexp.Regexp, content []byte) int {
+	match := pattern.FindIndex(content)
+	if match == nil {
+		return 0
+	}
+	return 1 + bytes.Count(content[:match[0]], []byte("\n"))
+}
+
+// explainYAML keeps only the line of the parser's error, because the rest may quote a secret.
+func explainYAML(err error, content []byte) error {
+	if line := lineOf(codeFence, content); line > 0 {
+		return fmt.Errorf("line %d: remove the Markdown code fence", line)
+	}
+	if line := lineOf(tabIndent, content); line > 0 {
+		return fmt.Errorf("line %d: invalid YAML: indent with spaces, not tabs", line)
+	}
+	return fmt.Errorf("%sinvalid YAML; check its indentation and quotes", yamlLine.FindString(err.Error()))
+}
 
 // shift makes the lines of a text within a file those of the file.
 func (f *finder) shift(n *yaml.Node, offset int) {

@@ -274,7 +274,7 @@ func producerOptions() []Option {
 		"security.providers", "config.providers*", "auto.include.jmx.reporter", "client.rack",
 		"connections.*", "reconnect.backoff*",
 		"client.dns.lookup", "metadata.*", "socket.*", "send.buffer.bytes", "receive.buffer.bytes", "metrics.*", "metric.*", "enable.metrics.push",
-		// the relay's producer has acks=all, idempotence and endless repeats, always
+		// The relay always uses acks=all, idempotence and unlimited retries, and keeps order with several requests in flight.
 		"acks", "enable.idempotence", "retries", "delivery.timeout.ms", "max.block.ms", "max.in.flight.requests.per.connection"))
 }
 

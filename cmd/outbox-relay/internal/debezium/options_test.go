@@ -21,7 +21,7 @@ func TestOptions(t *testing.T) {
 		{name: "snapshot of some tables", options: []string{"snapshot.include.collection.list", "x"}, says: "!covers all outbox tables"},
 		{name: "some tables without a snapshot", options: []string{"snapshot.include.collection.list", "x", "snapshot.mode", "never"}},
 
-		{name: "other plug-in", options: []string{"plugin.name", "wal2json"}, says: "!the plugin wal2json"},
+		{name: "other plug-in", options: []string{"plugin.name", "wal2json"}, says: "!only supports pgoutput"},
 		{name: "drop on stop", options: []string{"slot.drop.on.stop", "true"}, says: "~the relay keeps its slot"},
 		{name: "partition root", options: []string{"publish.via.partition.root", "true"}},
 		{name: "flushed by others", options: []string{"lsn.flush.mode", "manual"}, says: "~any other process that advances the slot"},
@@ -152,7 +152,7 @@ func TestGiven(t *testing.T) {
 		{"a topic", []string{topic + "regex", "(.*)", topic + "replacement", "${env:NONE}.$1"}, map[string]string{"route.topic.replacement": "a.$1"}, "NONE is not set"},
 		{"dead letters", []string{"errors.tolerance", "all"}, map[string]string{"errors.deadletterqueue.topic.name": "dead"}, "requires a dead-letter topic"},
 		{"no dead letters", []string{"errors.tolerance", "all"}, map[string]string{"errors.tolerance": "none"}, "requires a dead-letter topic"},
-		{"the plug-in", []string{"plugin.name", "wal2json"}, map[string]string{"slot.name": "mine"}, "the plugin wal2json"},
+		{"the plug-in", []string{"plugin.name", "wal2json"}, map[string]string{"slot.name": "mine"}, "only supports pgoutput"},
 		{"tables instead of patterns", beats, map[string]string{"table.include.list": "public.outbox"}, "the patterns in table.include.list"},
 		{"transforms", []string{"transforms", "outbox,x", "transforms.x.type", "com.example.X"}, map[string]string{"transforms.after": ""}, "is not supported"},
 	}

@@ -93,7 +93,7 @@ func (im *importer) readFormats(all *layer) {
 
 // readSink refuses sinks other than Kafka.
 func (im *importer) readSink(_ *Option, s setting) {
-	if sink, ok := im.logic(s); ok && sink != "kafka" {
+	if sink, ok := im.logic(s); ok && !strings.EqualFold(javaTrim(sink), "kafka") {
 		im.refuse(s.src, nil, "the sink is %q, but the relay only supports Kafka; to switch to Kafka, also set -bootstrap.servers", sink)
 	}
 }
