@@ -27,7 +27,7 @@ func main() {
 	url := flag.String("database.url", "", "connection string; empty leaves it to libpq's PG* variables")
 	brokers := flag.String("bootstrap.servers", "localhost:9092", "brokers, separated by commas")
 	create := flag.Bool("create", false, "create the tables and exit")
-	every := flag.Duration("every", time.Second, "pause between two orders")
+	every := flag.Duration("every", time.Second, "interval between orders")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -91,11 +91,11 @@ func (l Log) scan(ctx context.Context, from, to int64, visit func(offset int64, 
 	})
 }
 
-// backward yields ranges of offsets from the end of the log to its start. They double in size,
+// backward yields ranges of offsets from the end of the log to its start. They grow,
 // because a fetch has a fixed cost and a receipt may list one event or thousands.
 func (l Log) backward(yield func(from, to int64) bool) {
-	const firstSpan = 16
-	for to, span := l.End, int64(firstSpan); to > l.Start; to, span = to-span, 2*span {
+	const firstSpan, maxSpan = 16, 8192
+	for to, span := l.End, int64(firstSpan); to > l.Start; to, span = to-span, min(2*span, maxSpan) {
 		if !yield(max(l.Start, to-span), to) {
 			return
 		}

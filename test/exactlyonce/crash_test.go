@@ -231,18 +231,15 @@ func TestEachOfThreeBrokersFails(t *testing.T) {
 	r := newRig(t, setup{cluster: cluster})
 	p := r.start(t, "-request.timeout.ms=2000")
 	stopWriting := r.write(t)
-	for i, frozen := range []bool{true, false, true} {
+	r.awaitFlow(t)
+	for frozen := range 2 {
+		must(t, cluster.Pause(frozen))
+		r.awaitCommits(t, p)
+		must(t, cluster.Resume(frozen))
 		r.awaitFullReplication(t)
-		if frozen {
-			must(t, cluster.Pause(i))
-			r.awaitCommits(t, p)
-			must(t, cluster.Resume(i))
-		} else {
-			must(t, cluster.Kill(i))
-			r.awaitCommits(t, p)
-			must(t, cluster.StartBroker(wait.Context(t, patience), i))
-		}
 	}
+	must(t, cluster.Kill(2))
+	r.awaitCommits(t, p)
 	stopWriting()
 	r.requireExactlyOnce(t, p)
 }

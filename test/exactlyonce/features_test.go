@@ -106,6 +106,25 @@ func TestRejectedRecordStopsRelayWithoutDuplicates(t *testing.T) {
 	})
 }
 
+func TestMissingTopicPausesAllTopicsWithoutOpenTransaction(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, setup{})
+	lateType := r.name + "late"
+	p := r.start(t, "-retry.backoff.max.ms=100", "-connections.max.idle.ms=1") // every request reconnects
+	r.db.Exec(t, r.insertSQL(5)+";"+r.badEventSQL("'"+lateType+"'", "''"))
+	awaitLog(t, p, "--create --topic "+load.Topic(lateType))
+	must(t, r.judge(t, nil).ExactlyOnce()) // would wait for an open transaction
+
+	r.createTopic(t, load.Topic(lateType))
+	good, late := r.goodAndBad(t)
+	must(t, r.consume(t, load.Topic(lateType)).WaitFor(wait.Context(t, patience), late))
+	if aborts := metric(t, p, abortsMetric); aborts != 0 {
+		t.Errorf("%v transactions were aborted", aborts)
+	}
+	p.Stop(t)
+	must(t, r.judge(t, good).ExactlyOnce())
+}
+
 func TestEventsCannotBeRoutedToReceipts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})

@@ -39,7 +39,7 @@ func CreateTables(ctx context.Context, db *sql.DB) error {
 	return nil
 }
 
-var errForeign = errors.New("it lacks an id, an order or a sequence: somebody else writes to this topic, or the relay was started without " +
+var errForeign = errors.New("it lacks an id, an order or a sequence: another producer writes to this topic, or the relay was started without " +
 	"-table.fields.additional.placement=sequence:header")
 
 // Parse reads a record. The relay sends the id as a header, and the sequence with

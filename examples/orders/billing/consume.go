@@ -20,7 +20,7 @@ func NewClient(brokers []string, more ...kgo.Opt) (*kgo.Client, error) {
 	}
 	client, err := kgo.NewClient(append(options, more...)...)
 	if err != nil {
-		return nil, fmt.Errorf("make a Kafka client for billing: %w", err)
+		return nil, fmt.Errorf("create a Kafka client for billing: %w", err)
 	}
 	return client, nil
 }
