@@ -113,7 +113,7 @@ func TestLateInitProducerIdOfFormerLeaderCostsOnlyReconnect(t *testing.T) {
 func TestDelayedEndTxnTearsNoLaterTransaction(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})
-	p := r.start(t, "-batch.size=1000")
+	p := r.start(t)
 	commit := r.hold(kmsg.EndTxn, 0)
 	r.insert(t, 10)
 	delayed := commit.await(t)
@@ -122,9 +122,9 @@ func TestDelayedEndTxnTearsNoLaterTransaction(t *testing.T) {
 	r.awaitDelivery(t)
 	delivered := r.committed(t)
 
-	midway := r.hold(kmsg.Produce, 2)
+	midway := r.hold(kmsg.Produce, 0)
 	r.insert(t, 200)
-	midway.await(t)
+	midway.await(t).deliver(t)
 	delayed.deliver(t)
 	p.Kill(t)
 
