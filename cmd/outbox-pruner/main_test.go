@@ -50,6 +50,7 @@ func TestAnswers(t *testing.T) {
 		{"-version", daemon.OK, []string{program + " "}},
 		{"-print-sql -table.include.list ledger_outbox,shop.Outbox", daemon.OK, []string{`DELETE ON "public"."ledger_outbox"`, `GRANT USAGE ON SCHEMA "shop"`, `DELETE ON "shop"."Outbox"`}},
 		{"-print-sql -database.url postgres://cleaner@db/shop -state.table ops.pruned", daemon.OK, []string{`CREATE ROLE "cleaner"`, `CREATE TABLE "ops"."pruned"`, `GRANT USAGE ON SCHEMA "ops" TO "cleaner"`}},
+		{"-print-sql -database.url jdbc:postgresql://db/shop?user=cleaner", daemon.OK, []string{`CREATE ROLE "cleaner"`}},
 		{"-print-sql -database.user cleaner", daemon.OK, []string{`CREATE ROLE "cleaner"`}},
 		{"-slot.name a,b,c -publication.name p,q", daemon.Config, []string{"2 names for 3 slots"}},
 		{"-slot.name ,", daemon.Config, []string{"name the relay's slot"}},
@@ -63,7 +64,7 @@ func TestAnswers(t *testing.T) {
 		{"-print-sql -inbox.table inbox", daemon.OK, []string{`DELETE ON "public"."inbox"`}},
 		{"-print-metrics", daemon.OK, []string{"outbox_pruner_proof_breaks_total"}},
 		{"-batch.pages 0", daemon.Config, []string{"is less than 1"}},
-		{"-once -database.url postgres://nobody:geheim@127.0.0.1:1/x?sslmode=disable", daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help
+		{"-once -database.url postgres://nobody:geheim@/x?host=" + t.TempDir(), daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help
 	}
 	for _, tt := range tests {
 		code, stdout, stderr := execute(t, strings.Fields(tt.args)...)
@@ -72,6 +73,23 @@ func TestAnswers(t *testing.T) {
 				t.Errorf("%s: exit %d, want %d and %q:\n%s%s", tt.args, code, tt.code, want, stdout, stderr)
 			}
 		}
+	}
+}
+
+func TestQuotedTableNamesKeepTheirQuotes(t *testing.T) {
+	t.Parallel()
+	set, s := declare()
+	var env []string
+	for _, name := range []string{"PROGRESS_TABLE", "STATE_TABLE", "TABLE_INCLUDE_LIST", "INBOX_TABLE"} {
+		env = append(env, "OUTBOX_PRUNER_"+name+`="a.`+name+`"`)
+	}
+	if err := set.Parse(nil, env); err != nil {
+		t.Fatal(err)
+	}
+	p := s.prune
+	got := []string{p.Progress.Table.Table, p.State.Table, p.Tables[0].Table, p.Inbox.Tables[0].Table}
+	if diff := cmp.Diff([]string{"a.PROGRESS_TABLE", "a.STATE_TABLE", "a.TABLE_INCLUDE_LIST", "a.INBOX_TABLE"}, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 

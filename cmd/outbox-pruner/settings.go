@@ -1,13 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/buildinfo"
@@ -72,9 +72,9 @@ func (s *settings) declareProof(g *options.Group) {
 	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
 		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/upgrading.md"))
 	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),
-		"progress `table` of relays with -mode polling or -slot.recover", replication.ParseName)
+		"progress `table` of relays with -mode polling or -slot.recover", replication.ParseName, options.Identifier())
 	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "position `column` of those relays", options.NotEmpty())
-	options.Parsed(g, &p.State, "state.table", "public.outbox_pruner", "`table` that stores the pruner's state", replication.ParseName)
+	options.Parsed(g, &p.State, "state.table", "public.outbox_pruner", "`table` that stores the pruner's state", replication.ParseName, options.Identifier())
 	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))
 	options.Parsed(g, &p.AssumeBefore, "assume.relayed.before", "",
 		"treat rows older than this `time` (2026-11-30T12:00:00Z) as delivered, without proof", parseTime)
@@ -147,13 +147,7 @@ func (s *settings) setupSQL(_ context.Context, asked *options.InfoError) (string
 
 // role is as whom the pruner connects, for the SQL that makes the role. The database need not be known for that.
 func (s *settings) role() string {
-	if s.database.User != "" {
-		return s.database.User
-	}
-	if config, err := pgx.ParseConfig(s.database.URL); err == nil && s.database.URL != "" {
-		return config.User
-	}
-	return "outbox_pruner"
+	return cmp.Or(s.database.Role(), "outbox_pruner")
 }
 
 // parseNames reads tables separated by commas.

@@ -17,7 +17,7 @@ const ageAuto prune.AgeSource = "auto"
 func (s *settings) declareOutbox(g *options.Group) {
 	p := &s.prune
 	options.Parsed(g, &p.Tables, "table.include.list", "public.outbox",
-		"comma-separated outbox `tables`, as schema.table; the default applies only without inbox.table", parseNames)
+		"comma-separated outbox `tables`, as schema.table; the default applies only without inbox.table", parseNames, options.Identifier())
 	g.Duration(&p.Retention, "retention", 168*time.Hour, "age at which a delivered row is deleted", options.AtLeast(time.Duration(0)))
 	g.String(&p.TimeColumn, "table.field.event.timestamp", "", "`column` with a row's creation time: timestamptz, timestamp or date")
 	g.String((*string)(&p.AgeBy), "retention.by", string(ageAuto),
@@ -29,7 +29,7 @@ func (s *settings) declareOutbox(g *options.Group) {
 
 func (s *settings) declareInbox(g *options.Group) {
 	inbox := &s.prune.Inbox
-	options.Parsed(g, &inbox.Tables, "inbox.table", "", "comma-separated inbox `tables`, whose rows are deleted by age alone", parseNames)
+	options.Parsed(g, &inbox.Tables, "inbox.table", "", "comma-separated inbox `tables`, whose rows are deleted by age alone", parseNames, options.Identifier())
 	g.String(&inbox.Column, "inbox.column", "processed_at", "timestamp `column` of the inbox tables", options.NotEmpty())
 	g.Duration(&inbox.Retention, "inbox.retention", 30*24*time.Hour,
 		"age at which an inbox row is deleted; keep it above the topic's retention", options.AtLeast(time.Duration(0)))
