@@ -53,7 +53,7 @@ func (n *notes) recovery(ctx context.Context) {
 	switch err := polling.CheckRecovery(ctx, config); {
 	case err == nil:
 		n.ok(check, "delivery survives a failover: -slot.recover would send the missing events from the table")
-	case replication.ClassOf(err) == replication.Configuration:
+	case replication.ClassOf(err) == replication.Configuration, replication.Reason(err) == string(polling.SlotLost):
 		n.fail(check, err)
 	case source.Decide(n.state) == source.Recover:
 		n.fail(check, replication.Human.Problem("slot_lost", "the slot is lost and cannot be recovered: %w", err))

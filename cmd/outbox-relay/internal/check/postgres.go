@@ -75,6 +75,7 @@ func (n *notes) polling(ctx context.Context) {
 
 // replication checks what reading the WAL needs: it prints the decision that a start would come to.
 func (n *notes) replication(ctx context.Context) {
+	n.Replication.Recover = n.Recover
 	f, err := start.Look(ctx, n.Replication)
 	if err != nil {
 		n.fail("connection", err)
