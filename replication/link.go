@@ -175,7 +175,7 @@ func (s *Stream) Left(confirmed pglogrepl.LSN) Position {
 // say in time counts as no.
 func (l *Link) Has(ctx context.Context, t Transaction) (bool, error) {
 	if err := l.Start(ctx, t.CommitLSN); err != nil {
-		if ClassOf(err) != Transient || Reason(err) == "slot_active" {
+		if ClassOf(err) != Transient {
 			err = nil // the stream will say it again
 		}
 		return false, err
