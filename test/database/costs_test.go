@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -34,7 +35,7 @@ func TestSynchronousStandby(t *testing.T) {
 func TestCatalogXminAge(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, outboxTable)
-	r.bootstrap = nowhere
+	r.bootstrap = freeport.Refusing(t)
 	p := r.stream(t)
 	r.insert(t, "r1")
 	r.db.Exec(t, `DO $$ BEGIN FOR i IN 1..1000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$`)

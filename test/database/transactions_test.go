@@ -9,13 +9,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
-
-// nowhere is an address at which no broker answers.
-const nowhere = "127.0.0.1:1"
 
 // drained is what docs/postgresql.md asks before a major upgrade: everything that was committed before a position is in Kafka.
 const drained = `SELECT confirmed_flush_lsn >= '%s' FROM pg_replication_slots WHERE slot_name = '%s'`
@@ -112,7 +110,7 @@ func TestTransactionsWithoutEvents(t *testing.T) {
 
 	r.insert(t, "old")
 	good := r.bootstrap
-	r.bootstrap = nowhere
+	r.bootstrap = freeport.Refusing(t)
 	p = r.stream(t)
 	r.insert(t, "new")
 	end := scalar[string](t, r.db.DSN, `SELECT pg_current_wal_lsn()::text`)

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -63,7 +64,7 @@ func TestNoConnection(t *testing.T) {
 	t.Parallel()
 	server := pgtest.New(t, pgserver.Config{Password: "right"})
 	for dsn, b := range map[string]broken{
-		"postgres://u@127.0.0.1:1/d":                                  {name: "refused", message: "refused", code: 1},
+		"postgres://u@" + freeport.Refusing(t) + "/d":                 {name: "refused", message: "refused", code: 1},
 		strings.Replace(server.DSN("postgres"), "right", "geheim", 1): {name: "wrong password", message: "password authentication failed", code: 1},
 		server.DSN("nothing"):                                         {name: "no such database", message: "does not exist", code: 2},
 	} {
