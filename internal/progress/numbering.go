@@ -112,7 +112,9 @@ func (o *Observation) sharedPosition(c *Cursor, verified Horizon) int64 {
 	}
 	for i := 1; i < len(o.Rows); i++ {
 		a, b := o.Rows[i-1], o.Rows[i]
-		if a.Position == b.Position && c.Covers(a.Position) && o.writtenSince(a.XID, verified) != o.writtenSince(b.XID, verified) {
+		// A rewrite or a copy gives one transaction id to rows that have shared a position since an earlier repair.
+		added := a.XID != b.XID && (o.writtenSince(a.XID, verified) || o.writtenSince(b.XID, verified))
+		if a.Position == b.Position && c.Covers(a.Position) && added {
 			return a.Position
 		}
 	}

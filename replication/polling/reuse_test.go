@@ -3,6 +3,7 @@ package polling_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -91,6 +92,37 @@ func TestDefaultFromAnotherSequenceIsRejected(t *testing.T) {
 			write(t, db.Connect(t), "next")
 			rows(startRelay(t, db)).want(t, numbered("new", 3)...)
 			await(t, db, `SELECT done = 21 FROM outbox_relay`)
+		})
+	}
+}
+
+// A subscription copies the rows and the progress to a new table, but not the sequence's value.
+func TestCopyWithoutItsSequenceHaltsUntilRepaired(t *testing.T) {
+	t.Parallel()
+	for name, written := range map[string]int{"sequence behind": 5, "sequence caught up": 30} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			eachFormat(t, outboxDB, func(t *testing.T, db *pgtest.DB) {
+				relayOldRows(t, db).end(t, true)
+				db.Exec(t, `ALTER TABLE outbox RENAME TO source; CREATE TABLE outbox (LIKE source INCLUDING ALL);
+					UPDATE outbox_relay SET outbox = 'outbox'`)
+				db.Exec(t, `INSERT INTO outbox OVERRIDING SYSTEM VALUE TABLE source; DROP TABLE source`)
+				db.Exec(t, insertSQL("new", written))
+				wantDistrusted(t, db)
+				followRepair(t, db)
+				r := startRelay(t, db)
+				await(t, db, `SELECT done = (SELECT max(position) FROM outbox) FROM outbox_relay`)
+				r.end(t, true)
+				var got []string
+				for len(rows(r).rows) > 0 {
+					if id := <-rows(r).rows; id[0] == 'n' {
+						got = append(got, id)
+					}
+				}
+				if want := numbered("new", written); !slices.Equal(got, want) {
+					t.Errorf("got %v, want %v", got, want)
+				}
+			})
 		})
 	}
 }
