@@ -3,7 +3,7 @@ package start
 import "cmp"
 
 var stepDescriptions = map[Step]string{
-	Done:            "exit, because no snapshot is due",
+	Done:            "exit, because no snapshot is needed",
 	MakePublication: "create the publication",
 	MakeSlot:        "create the slot",
 	NoteSlot:        "record the slot in the publication's comment",

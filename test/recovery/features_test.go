@@ -110,6 +110,42 @@ func TestSetupOnLiveTable(t *testing.T) {
 	r.RequireDelivered()
 }
 
+// Debezium's default snapshot mode must not make a recovery send the whole table.
+func TestExistingSerialColumnAndInitialSnapshot(t *testing.T) {
+	t.Parallel()
+	r := &rig{t: t, Deployment: deployment.New(t, deployment.Config{
+		Table:   `CREATE TABLE outbox (` + deployment.Columns + `, position bigserial PRIMARY KEY)`,
+		Options: []string{"slot.recover=true", "snapshot.mode=initial"},
+	})}
+	oldest := deployment.Query[string](r.Deployment, r.InsertSQL()+` RETURNING id::text`)
+	r.StartWriting()
+	r.ApplyDDL()
+	r.relay = r.Relay("-slot.create").Listening(t)
+	r.AwaitWrites()
+	r.awaitCheckpoint()
+	r.survive("slot_missing", r.dropSlotInOutage)
+	for _, duplicate := range r.RequireDelivered().Repeated {
+		if duplicate.ID == oldest {
+			t.Error("the recovery repeated the snapshot")
+		}
+	}
+}
+
+func TestTransactionalRelaySendsNoDuplicates(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{Options: []string{"transactional.id=" + kafkatest.UniquePrefix(t) + "relay", "topic.creation.enable=true"}})
+	r.survive("slot_missing", func() {
+		commit := r.openWriter() // holds the checkpoint back, so that delivered events are polled again
+		r.AwaitDelivery()
+		r.Outage(func() {
+			commit()
+			r.DropSlot()
+		})
+	})
+	r.must(r.Judge().ExactlyOnce())
+	r.Relay("-verify", "true").MustEnd(t, 0, "OK: all")
+}
+
 // Debezium's default publication also carries the relay's own writes to the progress table.
 func TestPublicationForAllTables(t *testing.T) {
 	t.Parallel()

@@ -106,6 +106,7 @@ func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
 		r.insertThenDelete()
 	})
 	r.relay.MustEnd(t, exitOperator, "may have been recreated", "-slot.recover=false")
+	r.Relay("-check").MustEnd(t, exitOperator, "may have been recreated")
 	drain := r.Relay("-slot.recover=false").Streaming(t)
 	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", drain.Done())
 	drain.Stop(t)
@@ -174,6 +175,7 @@ func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
 	r.ApplyDDL("-slot.recover")
 	r.Relay("-slot.recover", "-check").MustEnd(t, 0, "no checkpoint yet")
 	r.DropSlot()
+	r.Relay("-slot.recover", "-check").MustEnd(t, exitOperator, "-slot.recover=false")
 	r.relay = r.Relay("-slot.recover")
 	r.relay.MustEnd(t, exitOperator, "does not exist")
 

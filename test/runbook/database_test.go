@@ -59,7 +59,7 @@ func testEndLongTransaction(t *testing.T, s *section) {
 	o.must(err)
 	pid := fmt.Sprint(conn.PgConn().PID())
 	second := o.Relay("-slot.name", "second", "-slot.create", "-route.topic.replacement", o.Topic("second")).Listening(t)
-	second.Await(t, 0, "creating the replication slot waits for a running transaction")
+	second.Await(t, 0, "replication slot creation is blocked by an open transaction")
 
 	o.requireOutput(pid, "idle in transaction", "forgotten")
 	o.Exec(`ROLLBACK PREPARED 'forgotten'`)

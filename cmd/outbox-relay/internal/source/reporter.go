@@ -14,7 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
-const heldBackMessage = "PostgreSQL holds events back until a standby has them"
+const heldBackMessage = "PostgreSQL is withholding events until a standby server confirms them"
 
 // reporter passes the events of a source to the log, the Observer and the board.
 type reporter struct {
@@ -45,7 +45,7 @@ func newReporter(cfg Config, board *board) *reporter {
 		snapshotMode: cfg.Replication.Snapshot,
 		board:        board,
 		switchLog:    logging.NewRepeated(log, "mode switch is waiting; events are still relayed in the current mode", "mode switch resumed"),
-		heldBackLog:  logging.NewRepeated(log, heldBackMessage, "no standby holds events back"),
+		heldBackLog:  logging.NewRepeated(log, heldBackMessage, "the standby server has caught up"),
 	}
 }
 
@@ -115,7 +115,7 @@ func (r *reporter) WaitingForSlot(_ string, pid int32, application string) {
 
 func (r *reporter) WaitingForTransaction(pid int32, application, state string, age time.Duration) {
 	r.log.Warn().Int32("pid", pid).Str("application_name", application).Str("state", state).Stringer("age", age).
-		Msg("creating the replication slot waits for a running transaction")
+		Msg("replication slot creation is blocked by an open transaction")
 }
 
 func (r *reporter) SlotMoved(slot string, from, to pglogrepl.LSN) {

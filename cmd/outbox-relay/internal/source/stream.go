@@ -56,11 +56,8 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, action 
 	case session.Snapshot != nil:
 		return m.newSnapshot(session.Snapshot, session.Snapshot.Rows, session), nil
 	case session.Stream == nil:
-		m.cfg.Log.Info().Str("slot", m.cfg.Replication.Slot).Msg("no snapshot is due: the slot exists and has no unfinished snapshot")
+		m.cfg.Log.Info().Str("slot", m.cfg.Replication.Slot).Msg("no snapshot is needed: the slot exists and has no unfinished snapshot")
 		return nil, ErrDone
-	}
-	if m.cfg.Replication.Snapshot == start.WhenNeeded && !m.memory.Snapshotted && m.memory.Position.SystemID == "" {
-		m.cfg.Log.Info().Msg("snapshot.mode when_needed takes no snapshot, because the slot is usable; to send existing rows, use -resend")
 	}
 	s := &stream{
 		Stream:   session.Stream,
