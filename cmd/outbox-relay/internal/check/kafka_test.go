@@ -14,31 +14,35 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/cmd/outbox-relay/internal/check"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 // orders is the topic that all of these tests send to.
 const orders = "orders"
 
-var brokenClusters = []broken{
-	{name: "as it should be", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2"}, check: "kafka.topic orders", level: check.OK, message: "partitions: 2, replicas: 3, min.insync.replicas: 2"},
-	{name: "one replica", brokers: 1, replicas: 1, check: "kafka.topic orders", level: check.Warning, message: "one replica"},
-	{name: "one broker acknowledges", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "1"}, check: "kafka.topic orders", level: check.Warning, message: "on one broker only", repair: "min.insync.replicas=2"},
-	{name: "all must acknowledge", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "3"}, check: "kafka.topic orders", level: check.Warning, message: "while one broker is down", repair: "min.insync.replicas=2"},
-	{name: "more must acknowledge than there are", brokers: 3, replicas: 2, settings: map[string]string{"min.insync.replicas": "3"}, check: "kafka.topic orders", level: check.Error, code: 2, message: "no record is accepted", repair: "min.insync.replicas=2"},
-	{name: "smaller records", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2", "max.message.bytes": "1000"}, check: "kafka.topic orders", level: check.Warning, message: "max.message.bytes 1000", repair: "max.message.bytes=1048576"},
-	{name: "no topic, and brokers that do not say whether they make it", brokers: 1, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "-topic.creation.enable"},
-	{name: "topic to be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation.Enable = true }, check: "kafka.topic orders", level: check.OK, message: "can be created"},
-	{name: "topic that cannot be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation = kafka.TopicCreation{Enable: true, ReplicationFactor: 3} }, check: "kafka.topic orders", level: check.Error, code: 2, message: "INVALID_REPLICATION_FACTOR"},
-	{name: "dead letters' topic to be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters.Topic = "dlq" }, check: "kafka.topic dlq", level: check.OK, message: "can be created"},
-	{name: "dead letters' topic that cannot be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters = kafka.DeadLetters{Topic: "dlq", ReplicationFactor: 3} }, check: "kafka.topic dlq", level: check.Error, code: 2, message: "errors.deadletterqueue.topic.replication.factor"},
-	{name: "one address of two", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = append(r.config.Kafka.BootstrapServers, "127.0.0.1:1") }, check: "kafka.bootstrap.servers", level: check.Warning, message: "refused"},
-	{name: "no address", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = []string{"127.0.0.1:1"} }, check: "kafka.bootstrap.servers", level: check.Error, code: 1, message: "refused"},
+// brokenClusters takes an address that refuses connections.
+func brokenClusters(refusing string) []broken {
+	return []broken{
+		{name: "as it should be", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2"}, check: "kafka.topic orders", level: check.OK, message: "partitions: 2, replicas: 3, min.insync.replicas: 2"},
+		{name: "one replica", brokers: 1, replicas: 1, check: "kafka.topic orders", level: check.Warning, message: "one replica"},
+		{name: "one broker acknowledges", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "1"}, check: "kafka.topic orders", level: check.Warning, message: "on one broker only", repair: "min.insync.replicas=2"},
+		{name: "all must acknowledge", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "3"}, check: "kafka.topic orders", level: check.Warning, message: "while one broker is down", repair: "min.insync.replicas=2"},
+		{name: "more must acknowledge than there are", brokers: 3, replicas: 2, settings: map[string]string{"min.insync.replicas": "3"}, check: "kafka.topic orders", level: check.Error, code: 2, message: "no record is accepted", repair: "min.insync.replicas=2"},
+		{name: "smaller records", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2", "max.message.bytes": "1000"}, check: "kafka.topic orders", level: check.Warning, message: "max.message.bytes 1000", repair: "max.message.bytes=1048576"},
+		{name: "no topic, and brokers that do not say whether they make it", brokers: 1, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "-topic.creation.enable"},
+		{name: "topic to be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation.Enable = true }, check: "kafka.topic orders", level: check.OK, message: "can be created"},
+		{name: "topic that cannot be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation = kafka.TopicCreation{Enable: true, ReplicationFactor: 3} }, check: "kafka.topic orders", level: check.Error, code: 2, message: "INVALID_REPLICATION_FACTOR"},
+		{name: "dead letters' topic to be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters.Topic = "dlq" }, check: "kafka.topic dlq", level: check.OK, message: "can be created"},
+		{name: "dead letters' topic that cannot be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters = kafka.DeadLetters{Topic: "dlq", ReplicationFactor: 3} }, check: "kafka.topic dlq", level: check.Error, code: 2, message: "errors.deadletterqueue.topic.replication.factor"},
+		{name: "one address of two", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = append(r.config.Kafka.BootstrapServers, refusing) }, check: "kafka.bootstrap.servers", level: check.Warning, message: "refused"},
+		{name: "no address", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = []string{refusing} }, check: "kafka.bootstrap.servers", level: check.Error, code: 1, message: "refused"},
+	}
 }
 
 func TestBrokenClusters(t *testing.T) {
 	t.Parallel()
-	for _, b := range brokenClusters {
+	for _, b := range brokenClusters(freeport.Refusing(t)) {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			bootstrap, _ := kafkatest.NewFake(t, 1, nil, kfake.NumBrokers(b.brokers))
