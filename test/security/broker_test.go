@@ -168,7 +168,8 @@ func TestKafka(t *testing.T) {
 	c := newBroker(t)
 	t.Run("at once", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *cluster){
-			"what is refused": whatIsRefused, "rights": rights, "every way in": everyWayIn, "imported worker": importedWorker,
+			"what is refused": whatIsRefused, "rights": rights, "every way in": everyWayIn,
+			"imported worker": importedWorker, "unnormalized password": unnormalizedPassword,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

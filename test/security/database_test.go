@@ -63,7 +63,7 @@ func TestPostgreSQL(t *testing.T) {
 	pgtest.CreateDB(t, server).Exec(t, "CREATE ROLE scram; CREATE ROLE "+certRole+" LOGIN REPLICATION")
 	t.Run("at once", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *database){
-			"TLS": tlsModes, "JDBC credentials": jdbcCredentials,
+			"TLS": tlsModes, "JDBC credentials": jdbcCredentials, "second line break": passwordWithASecondLineBreak,
 			"passwords are never shown": passwordsAreNeverShown, "password is rotated": passwordIsRotated, "endpoint is guarded": endpointIsGuarded,
 		} {
 			t.Run(name, func(t *testing.T) {
