@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -85,7 +86,11 @@ func checkJSON(content []byte) error {
 		return nil
 	}
 	at := min(max(int(syntax.Offset), 1), len(content)) - 1
-	return fmt.Errorf("line %d: invalid JSON%s", 1+bytes.Count(content[:at], []byte("\n")), jsonCause(content[:at], content[at:]))
+	line = 1 + bytes.Count(content[:at], []byte("\n"))
+	if strings.Contains(syntax.Error(), "max depth") { // encoding/json's own, higher limit
+		return fmt.Errorf("line %d: %w", line, errTooDeep)
+	}
+	return fmt.Errorf("line %d: invalid JSON%s", line, jsonCause(content[:at], content[at:]))
 }
 
 func jsonCause(before, rest []byte) string {

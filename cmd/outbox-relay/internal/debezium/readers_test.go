@@ -101,6 +101,7 @@ func TestLimitsAreReportedByName(t *testing.T) {
 		{name: "merge keys", config: mergeBomb(9), says: "!expand to more than 8 MiB"},
 		{name: "aliases of a long string", config: "a: &a " + big + "\nb: [" + strings.Repeat("*a,", 10) + "]\n", says: "!line 2: aliases"},
 		{name: "deep JSON", config: strings.Repeat("[", 101) + strings.Repeat("]", 101), says: "!nested deeper than 100 levels"},
+		{name: "very deep JSON", config: strings.Repeat("[", 100_000), says: "!nested deeper than 100 levels"},
 		{name: "deep YAML", config: "a: " + strings.Repeat("[", 101) + strings.Repeat("]", 101), says: "!nested deeper than 100 levels"},
 		{name: "transforms", options: []string{"transforms", strings.Repeat("t,", 101)}, says: "!more than 100 transforms"},
 		{
