@@ -21,6 +21,21 @@ func (c *Cursor) Covers(position int64) bool {
 	return position <= c.Done && !c.Gaps.Contains(position) && !c.Skipped.Contains(position)
 }
 
+// covered returns the positions of r, which must end at or below Done, that the cursor covers.
+func (c *Cursor) covered(r Range) (covered Ranges) {
+	if r.Len() <= 0 {
+		return nil
+	}
+	pending := c.Gaps.Within(r.Lo, r.Hi)
+	pending.Add(c.Skipped.Within(r.Lo, r.Hi)...)
+	for _, p := range pending {
+		covered.Add(Range{r.Lo, p.Lo - 1})
+		r.Lo = p.Hi + 1
+	}
+	covered.Add(r)
+	return covered
+}
+
 // Clone returns an independent copy.
 func (c *Cursor) Clone() Cursor {
 	return Cursor{Done: c.Done, Gaps: slices.Clone(c.Gaps), Skipped: slices.Clone(c.Skipped), Anchor: c.Anchor}

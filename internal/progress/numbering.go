@@ -128,11 +128,15 @@ func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verifie
 		return false, nil
 	}
 	top := o.Rows[0]
-	written := c.Covers(top.Position) && o.writtenSince(top.XID, verified)
+	written := func(r ObservedRow) bool { return c.Covers(r.Position) && o.writtenSince(r.XID, verified) }
+	anchorGone := c.Anchor != nil && !o.HasAnchor()
 	switch {
-	case c.Anchor != nil && !o.HasAnchor():
-		return top.Position == c.Anchor.Position || written, nil
-	case !written || c.Anchor != nil && c.Anchor.Unique:
+	case anchorGone && (top.Position == c.Anchor.Position || slices.ContainsFunc(o.Rows, written)):
+		return true, nil
+	case anchorGone && (verified.Next == 0 || o.widen(top.XID) < verified.Oldest):
+		return false, nil
+	case anchorGone: // the row may be that of a subtransaction that was open at the horizon
+	case !written(top) || c.Anchor != nil && c.Anchor.Unique:
 		return false, nil
 	}
 	// The content cannot tell. RESTART rewrites the sequence; so does widening it, but then a column changes too.
@@ -147,9 +151,9 @@ func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verifie
 	return restarted, nil
 }
 
-// newerSQL is true for a row whose transaction got its id after the horizon.
+// newerSQL is true for a row whose transaction is known to have committed after the horizon.
 func (h Horizon) newerSQL() string {
-	return fmt.Sprintf("age(xmin) BETWEEN 0 AND age('%d'::xid)", uint32(h.Next))
+	return fmt.Sprintf("(age(xmin) BETWEEN 0 AND age('%d'::xid) OR xmin = ANY (%s::xid[]))", uint32(h.Next), replication.Literal(cmp.Or(h.Open, "{}")))
 }
 
 // olderSQL is true for a row that was certainly committed before the horizon. It is false for

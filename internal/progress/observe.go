@@ -3,7 +3,9 @@ package progress
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -14,6 +16,9 @@ import (
 type Horizon struct {
 	Oldest uint64 `json:"oldest,string"`
 	Next   uint64 `json:"next,string"`
+	// Open lists transactions below Next that were still running, as a PostgreSQL array of their 32-bit
+	// ids. It omits subtransactions, and all but the newest 100. Empty means none or unknown.
+	Open string `json:"open,omitempty"`
 }
 
 // Observation is a table's state around a cursor, as ObserveSQL returns it.
@@ -57,7 +62,8 @@ const observeSQL = `SELECT json_build_object(
 	'lowest', (SELECT $position FROM $outbox WHERE $position > $vacated ORDER BY 1 LIMIT 1),
 	'highest', (SELECT $position FROM $outbox WHERE $position > $done ORDER BY 1 DESC LIMIT 1),
 	'last', $last,
-	'now', json_build_object('oldest', pg_snapshot_xmin(pg_current_snapshot())::text, 'next', pg_snapshot_xmax(pg_current_snapshot())::text),
+	'now', json_build_object('oldest', pg_snapshot_xmin(pg_current_snapshot())::text, 'next', pg_snapshot_xmax(pg_current_snapshot())::text,
+		'open', (SELECT array_agg(id::xid)::text FROM (SELECT id FROM pg_snapshot_xip(pg_current_snapshot()) id ORDER BY id DESC LIMIT 100) running)),
 	'definition', ` + DefinitionSQL + `)`
 
 // ObserveSQL returns a query for one JSON value that decodes into an Observation.
@@ -111,12 +117,13 @@ func (o *Observation) Vacant(c *Cursor) int64 {
 // row. Once they are skipped, a row that reuses one is found however late it commits.
 // The observation must have been made with c.
 func (o *Observation) Pruned(c *Cursor) (pruned Ranges) {
-	hi := min(c.top(), c.Settled())
+	hi := c.top()
 	for _, r := range o.Rows {
-		if hole := (Range{r.Position + 1, hi}); hole.Len() > 0 && c.Skipped.Within(hole.Lo, hole.Hi).Count() < hole.Len() {
-			pruned.Add(hole)
-		}
-		hi = min(hi, r.Position-1)
+		pruned.Add(c.covered(Range{r.Position + 1, hi})...)
+		hi = r.Position - 1
+	}
+	if o.Lowest == 0 || o.Lowest > hi { // Vacant stops at the first gap
+		pruned.Add(c.covered(Range{c.Settled() + 1, hi})...)
 	}
 	return pruned
 }
@@ -126,7 +133,10 @@ func (o *Observation) widen(xid uint32) uint64 {
 	return o.Now.Next - min(uint64(uint32(o.Now.Next)-xid), o.Now.Next)
 }
 
-// writtenSince reports whether a transaction got its id after the horizon.
+// writtenSince reports whether a transaction is known to have committed after the horizon.
 func (o *Observation) writtenSince(xid uint32, h Horizon) bool {
-	return h.Next != 0 && o.widen(xid) >= h.Next
+	if h.Next == 0 || o.widen(xid) < h.Oldest {
+		return false
+	}
+	return o.widen(xid) >= h.Next || slices.Contains(strings.Split(strings.Trim(h.Open, "{}"), ","), strconv.FormatUint(uint64(xid), 10))
 }

@@ -126,3 +126,59 @@ func TestCopyWithoutItsSequenceHaltsUntilRepaired(t *testing.T) {
 		})
 	}
 }
+
+// Writers lock their aggregate first, so they have transaction ids from before the reset. They refill the
+// emptied table while no relay runs, except for the anchor's position.
+func TestResetIsNoticedWhenItsWritersAreOlder(t *testing.T) {
+	t.Parallel()
+	const (
+		truncate = `TRUNCATE outbox RESTART IDENTITY`
+		setval   = `DELETE FROM outbox; SELECT setval('outbox_position_seq', 1, false)`
+	)
+	for name, tt := range map[string]struct{ reset, begin string }{
+		"setval":                  {setval, `BEGIN`},
+		"truncate":                {truncate, `BEGIN`},
+		"truncate and savepoints": {truncate, `BEGIN; SAVEPOINT s`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := outboxDB(t)
+			db.Exec(t, `CREATE TABLE aggregate ()`)
+			writer := db.Connect(t)
+			execute(t, writer, tt.begin+`; INSERT INTO aggregate DEFAULT VALUES`)
+			relayOldRows(t, db).end(t, true)
+			db.Exec(t, tt.reset)
+			execute(t, writer, insertSQL("new", 19)+`SELECT nextval('outbox_position_seq'); COMMIT`)
+			write(t, db.Connect(t), "next")
+			wantDistrusted(t, db)
+			rows(startRelay(t, db)).want(t, append(numbered("new", 19), "next")...)
+		})
+	}
+}
+
+// An open gap keeps the relay from regarding the emptied table as vacant.
+func TestPositionsAboveAGapAreWatchedOnceEmptied(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	slow := db.Connect(t)
+	execute(t, slow, `BEGIN; SELECT nextval('outbox_position_seq')`)
+	db.Exec(t, insertSQL("old", 5))
+	r := startRelay(t, db)
+	rows(r).want(t, numbered("old", 5)...)
+	r.end(t, true)
+
+	db.Exec(t, `DELETE FROM outbox`)
+	execute(t, slow, reuseSQL("new", 1, 6))
+	write(t, db.Connect(t), "later")
+	r = startRelay(t, db)
+	rows(r).want(t, "later")
+	execute(t, slow, `COMMIT`)
+	var got []string
+	await(t, db, `SELECT gap_lo = '{}' AND skipped = '{}' FROM outbox_relay`)
+	for r.end(t, true); len(rows(r).rows) > 0; {
+		got = append(got, <-rows(r).rows)
+	}
+	if slices.Sort(got); !slices.Equal(got, numbered("new", 6)) {
+		t.Errorf("got %v, want all six new rows", got)
+	}
+}

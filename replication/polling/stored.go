@@ -42,6 +42,7 @@ type storedRow struct {
 	gapsAt    time.Time
 	skipped   progress.Ranges
 	skippedAt time.Time
+	settled   int64 // no gap was below it when skipped was stored
 
 	urgent   bool // the next write must be complete
 	deferred bool // the last write was not
@@ -77,7 +78,7 @@ func (s *storedRow) update(c *Config, r record) (_ statement, err error) {
 			gapLo, gapHi = gaps.Arrays()
 		}
 		if withSkipped {
-			s.skipped, s.skippedAt = slices.Clone(r.cursor.Skipped), time.Now()
+			s.skipped, s.skippedAt, s.settled = slices.Clone(r.cursor.Skipped), time.Now(), r.cursor.Settled()
 			skipped = s.skipped.Multirange()
 		}
 		s.deferred = s.migrated && !slices.Equal(r.cursor.Skipped, s.skipped)
@@ -104,11 +105,12 @@ func (s *storedRow) plan(c *progress.Cursor) (gaps progress.Ranges, withSkipped 
 	if s.due(len(c.Skipped), len(s.skipped), s.skippedAt, delayPerSkipped) {
 		return c.Gaps, s.urgent || !slices.Equal(c.Skipped, s.skipped)
 	}
-	gaps = c.Skipped.Within(s.skipped.Max()+1, c.Done)
+	gaps = c.Skipped.Within(s.settled+1, c.Done)
 	if len(gaps) == 0 {
 		return c.Gaps, false
 	}
-	return append(gaps, c.Gaps...), false
+	gaps.Add(c.Gaps...)
+	return gaps, false
 }
 
 // due reports whether a list may be rewritten. One that has doubled or halved always may,
