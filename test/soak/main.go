@@ -27,6 +27,9 @@ import (
 	"time"
 )
 
+// ciSeeds are a short run with a wide range of faults. TestCISeeds says which they must draw.
+var ciSeeds = []uint64{20, 40, 148, 158, 175, 324, 470, 482, 570, 2126, 2614, 3602, 5927}
+
 func main() {
 	c := config{}
 	rounds := flag.Uint64("rounds", 15, "how many rounds")
@@ -47,11 +50,15 @@ func main() {
 		}
 		return nil
 	})
+	ci := flag.Bool("ci", false, "run the fixed seeds of CI, the odd ones with transactions")
 	flag.BoolVar(&c.logs, "logs", false, "also keep the logs of rounds that pass")
 	flag.BoolVar(&c.race, "race", false, "build the relay with the race detector; its memory is not judged then")
 	flag.StringVar(&c.only, "only", "", "regular expression for the `kinds` of faults; changes what a seed means")
 	flag.StringVar(&c.mode, "mode", "", "polling or replication: only relays of this `mode`; changes what a seed means")
 	flag.Parse()
+	if *ci {
+		c.seeds, c.transactions = ciSeeds, oddSeeds
+	}
 	if c.seeds == nil {
 		seed := cmp.Or(*first, uint64(time.Now().UnixMilli()))
 		for i := range max(*rounds, 1) {

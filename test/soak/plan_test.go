@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
@@ -26,6 +27,9 @@ func TestPlans(t *testing.T) {
 				}
 				uses[what] = true
 			}
+			if d := p.deployment; f.kind.action && (d == nil || !f.kind.fitsLayout(d.layout) || f.kind.losesSlot && !d.recover) || d != nil && f.kind.alone {
+				t.Errorf("seed %d: %s does not fit the deployment: %s", seed, f, &p)
+			}
 			if f.at >= p.length || f.lasts <= 0 {
 				t.Errorf("seed %d: %s in a load of %v", seed, f, p.length)
 			}
@@ -42,6 +46,33 @@ func TestPlans(t *testing.T) {
 	for _, s := range shapes {
 		if drawn[s.name] == 0 {
 			t.Errorf("%s is never drawn", s.name)
+		}
+	}
+}
+
+// A change to the kinds or their weights changes what a seed draws. Choose new seeds then.
+func TestCISeeds(t *testing.T) {
+	t.Parallel()
+	var drawn, transactional []string
+	for _, seed := range ciSeeds {
+		for _, f := range draw(seed, allKinds(), "").faults {
+			if drawn = append(drawn, f.kind.name); seed%2 == 1 {
+				transactional = append(transactional, f.kind.name)
+			}
+		}
+	}
+	for _, name := range []string{
+		"sequence-set-back", "sequence-raised", "truncate-restart", "id-ahead-same-transaction", "id-ahead-earlier-transaction",
+		"columns-changed", "table-swapped", "partitions-rotated", "role-settings", "slot-invalidated",
+		"relay-overtaken", "pg-restart-immediate", "kafka-lost-answers", "leader-moves",
+	} {
+		if !slices.Contains(drawn, name) {
+			t.Errorf("no seed draws %s", name)
+		}
+	}
+	for _, name := range []string{"mode-switched", "slot-dropped", "slot-recreated", "relay-kill"} {
+		if !slices.Contains(transactional, name) {
+			t.Errorf("no odd seed draws %s", name)
 		}
 	}
 }
