@@ -52,6 +52,7 @@ type size int
 const (
 	short  size = iota // all
 	normal             // all but -quick
+	extra              // like normal, but measured after those, so -time.limit cuts it off first
 	long               // only -full
 )
 
@@ -103,15 +104,15 @@ func verified(size size, title string, s shape, goals ...goal) comparison {
 	return comparison{section: verification, size: size, title: title, run: run, goals: append(goals, atMost(nameRelay, verifyMemory, 256))}
 }
 
-// catalog lists all comparisons, in the order in which they are measured and shown.
+// catalog lists all comparisons, in the order of the published page.
 func catalog() []comparison {
 	pollingGoals := []goal{faster(namePolling, nameLeases, 3), faster(namePolling, nameBaseline, 0.9)}
 	return []comparison{
 		streamed(short, "1 row per transaction",
 			shape{rows: 200_000, perTxn: 1, who: (*lab).everybody}, faster(nameRelay, nameReceive, 1.8)),
-		streamed(normal, "1 row per transaction, Unix socket",
+		streamed(extra, "1 row per transaction, Unix socket",
 			shape{rows: 100_000, perTxn: 1, socket: true, who: (*lab).readers}),
-		streamed(normal, "1 row per transaction, TLS",
+		streamed(extra, "1 row per transaction, TLS",
 			shape{rows: 100_000, perTxn: 1, tls: true, who: (*lab).readers}),
 		streamed(long, "10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, who: (*lab).usual}),
@@ -119,7 +120,7 @@ func catalog() []comparison {
 			shape{rows: 300_000, perTxn: 100, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.85)),
 		streamed(normal, "one transaction",
 			shape{rows: 250_000, perTxn: 250_000, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.95)),
-		streamed(normal, "100 rows per transaction, 50 topics",
+		streamed(extra, "100 rows per transaction, 50 topics",
 			shape{rows: 250_000, perTxn: 100, topics: 50, who: (*lab).usual}),
 		streamed(long, "100 rows per transaction, 1,000 topics of one partition",
 			shape{rows: 500_000, perTxn: 100, topics: 1000, partitions: 1, who: (*lab).relays}),
@@ -129,9 +130,9 @@ func catalog() []comparison {
 			shape{rows: 2_000, perTxn: 10, payload: 100_000, who: (*lab).usual}),
 
 		drained(polled, short, "polling",
-			shape{rows: 400_000, perTxn: 100, who: (*lab).pollers}, pollingGoals...),
+			shape{rows: 300_000, perTxn: 100, who: (*lab).pollers}, pollingGoals...),
 		drained(polled, normal, "polling beside an open transaction",
-			shape{rows: 400_000, perTxn: 100, held: true, who: (*lab).pollers}, pollingGoals...),
+			shape{rows: 300_000, perTxn: 100, held: true, who: (*lab).pollers}, pollingGoals...),
 		gapped(normal, 100_000),
 		gapped(long, 1_000_000),
 
@@ -147,13 +148,13 @@ func catalog() []comparison {
 		drained(databaseDelay, normal, "distant database, polling",
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).polling)}),
 
-		live(normal, 50, (*lab).live),
+		live(extra, 50, (*lab).live),
 		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15)),
 		live(long, 2000, (*lab).live),
-		live(normal, 5000, (*lab).liveBusy),
+		live(extra, 5000, (*lab).liveBusy),
 
 		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
 		verified(normal, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
-		verified(long, "verify, large table", shape{rows: 10_000_000, perTxn: 1000, stride: 1}),
+		verified(long, "verify, large table, 30 B rows", shape{rows: 10_000_000, perTxn: 1000, payload: 30, stride: 1}),
 	}
 }

@@ -174,10 +174,10 @@ func distantDatabase(relay func(*lab) contender) func(*lab) []contender {
 }
 
 // live are the contenders of every latency comparison.
-func (l *lab) live() []contender { return append(l.relays(), l.polling(), l.both()) }
+func (l *lab) live() []contender { return []contender{l.streaming(), l.polling(), l.both()} }
 
 func (l *lab) liveEverybody() []contender {
-	return slices.Concat(l.live(), []contender{l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
+	return slices.Concat(l.relays(), []contender{l.polling(), l.transactional(), l.both()}, l.debeziums(latencyConnector, latencyWorker))
 }
 
 // liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.

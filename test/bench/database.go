@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -152,7 +153,7 @@ func (db *database) fillInBulk(ctx context.Context, s shape) error {
 		sql += " ON CONFLICT DO NOTHING"
 	}
 	for from := 0; from < s.rows; from += s.perTxn {
-		if err := db.exec(ctx, sql, from, min(from+s.perTxn, s.rows), s.stride, s.kinds()[0], payload); err != nil {
+		if err := db.exec(ctx, sql, from, min(from+s.perTxn, s.rows), s.stride, s.kinds()[0], jsonOfSize(cmp.Or(s.payload, 300))); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,8 +15,11 @@ import (
 // back after a kill -9.
 func (l *lab) flow(ctx context.Context, rate int, contenders []contender) (*board, error) {
 	plan := trial{contenders: contenders, rounds: l.rounds}
+	if slices.ContainsFunc(contenders, func(c contender) bool { return c.transactional }) {
+		plan.warmUps = 1
+	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
-		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) { return r.measure(ctx, r.begin, r.run, r.crash) })
+		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) { return r.measure(ctx, r.begin, r.warmUp, r.run, r.crash) })
 	})
 }
 
@@ -27,7 +31,7 @@ func (l *lab) withTraffic(ctx context.Context, c contender, rate int, do func(*l
 		return nil, err
 	}
 	return l.withJob(ctx, db, shape{}, c, func(j job) (result, error) {
-		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], rate*(l.seconds+30))
+		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], rate*(l.seconds+jvmWarmUp+30))
 		if err != nil {
 			return nil, err
 		}
@@ -87,6 +91,16 @@ func (r *liveRun) begin(ctx context.Context, found result) (err error) {
 	err = r.awaitAll(ctx)
 	found[first] = seconds(r.firstSentAfter(0) - started)
 	return err
+}
+
+// jvmWarmUp is how many seconds of traffic Debezium gets to compile its hot code before its latency is measured.
+const jvmWarmUp = 10
+
+func (r *liveRun) warmUp(ctx context.Context, _ result) error {
+	if !r.contender.reference {
+		return nil
+	}
+	return r.write(ctx, r.rate, r.rate*jvmWarmUp)
 }
 
 // run measures the delay while nothing else happens.

@@ -101,6 +101,24 @@ func TestFailedRunKeepsTheOthers(t *testing.T) {
 	}
 }
 
+func TestPublishedPageIsCurrent(t *testing.T) {
+	t.Parallel()
+	const repository = "../.."
+	boards, err := loadResults(repository)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := emptyRoot(t)
+	if err := publish(root, boards...); err != nil {
+		t.Fatal(err)
+	}
+	for file := range generated {
+		if diff := cmp.Diff(read(t, root, file), read(t, repository, file)); diff != "" {
+			t.Errorf("%s is out of date; run go run ./test/bench -render (-want +got):\n%s", file, diff)
+		}
+	}
+}
+
 // emptyRoot returns a directory to publish into.
 func emptyRoot(t *testing.T) string {
 	t.Helper()

@@ -49,7 +49,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.IntVar(&o.rows, "rows", 0, "maximum `number` of rows in a backlog")
 	fs.IntVar(&o.rounds, "rounds", 0, "`number` of runs of each program (default 3, or 2 with -quick)")
 	fs.IntVar(&o.referenceRounds, "reference.rounds", 0, "`number` of runs of Debezium and the other reference programs (default -rounds)")
-	fs.IntVar(&o.seconds, "seconds", 0, "`length` of each latency run (default 4)")
+	fs.IntVar(&o.seconds, "seconds", 0, "`length` of each latency run (default 3)")
 	fs.DurationVar(&o.limit, "time.limit", 0, "stop after this `duration`, and keep the completed workloads")
 	fs.StringVar(&o.relay, "relay", "", "measure this outbox-relay `binary` instead of building one")
 	fs.StringVar(&o.baseline, "baseline", "", "also measure this outbox-relay `binary`, or the git revision of a release; never published")
@@ -86,7 +86,7 @@ func (o *options) complete(parts, shapes string) (err error) {
 	if o.quick {
 		o.rounds, o.rows, o.debezium = cmp.Or(o.rounds, 2), cmp.Or(o.rows, 100_000), false
 	}
-	o.rounds, o.seconds = cmp.Or(o.rounds, 3), cmp.Or(o.seconds, 4)
+	o.rounds, o.seconds = cmp.Or(o.rounds, 3), cmp.Or(o.seconds, 3)
 	o.referenceRounds = cmp.Or(o.referenceRounds, o.rounds)
 	if len(o.selected()) == 0 {
 		return errors.New("no workload matches -parts and -shapes; some need -full, and -quick has only a few")
@@ -96,7 +96,9 @@ func (o *options) complete(parts, shapes string) (err error) {
 
 // selected returns the comparisons to measure.
 func (o *options) selected() []comparison {
-	return slices.DeleteFunc(catalog(), func(c comparison) bool {
+	list := catalog()
+	slices.SortStableFunc(list, func(a, b comparison) int { return cmp.Compare(max(a.size, normal), max(b.size, normal)) })
+	return slices.DeleteFunc(list, func(c comparison) bool {
 		return c.size == long && !o.full || c.size != short && o.quick ||
 			len(o.parts) > 0 && !slices.Contains(o.parts, c.section) || !o.shapes.MatchString(c.title)
 	})

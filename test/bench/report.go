@@ -56,14 +56,17 @@ func (r report) Invocations() []invocation {
 	return all
 }
 
-// Table returns the table of a section, or "" if it has no results. The first metric is shown with its range and, where
-// programs are compared, relative to the first program.
+// Table returns the table of a section, whose first metric has a range and is related to the first program's. Without
+// results it returns "", or a note on the published page, whose headings are link targets.
 func (r report) Table(s section) (string, error) {
 	metrics, ok := columns[s]
 	if !ok {
 		return "", fmt.Errorf("unknown section %q", s)
 	}
 	boards := slices.DeleteFunc(slices.Clone(r.Boards), func(b *board) bool { return b.Section != s })
+	if len(boards) == 0 && r.Published {
+		return fmt.Sprintf("Not measured. Run `go run ./test/bench -parts=%s -write`.", s), nil
+	}
 	if len(boards) == 0 {
 		return "", nil
 	}

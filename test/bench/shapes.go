@@ -9,7 +9,7 @@ type shape struct {
 	payload    int   // bytes of each row; 0 is 300
 	topics     int   // 0 is 1
 	partitions int32 // of each topic; 0 is 16
-	stride     int   // if set, rows of 300 B are written in bulk, and each uses this many positions
+	stride     int   // if set, rows are written in bulk, and each uses this many positions
 	socket     bool  // read through PostgreSQL's Unix socket
 	tls        bool  // read through TLS
 	held       bool  // an older transaction has written to the table and stays open

@@ -165,7 +165,11 @@ func (t *traffic) write(ctx context.Context, rate, rows int) error {
 	return group.Wait()
 }
 
-var payload = `{"pad": "` + strings.Repeat("x", 289) + `"}`
+var payload = jsonOfSize(300)
+
+func jsonOfSize(bytes int) string {
+	return `{"pad": "` + strings.Repeat("x", bytes-len(`{"pad": ""}`)) + `"}`
+}
 
 // commit inserts row n. Its time begins just before COMMIT is sent, so that the commit is a part of it.
 func (t *traffic) commit(ctx context.Context, conn *pgx.Conn, n int) error {
