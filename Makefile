@@ -41,7 +41,7 @@ AT_ONCE  = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 .PHONY: test
 test: tools ## Run all tests, the product's with the race detector, against real servers and the real Debezium
 	$(TEST) -p $(AT_ONCE) -race ./router/kafka $$($(GO) list ./... | grep -v /test/)
-	$(TEST) -p $(AT_ONCE) ./test/compat ./test/security ./test/pattern ./test/e2e ./test/...
+	$(TEST) -p $(AT_ONCE) ./test/compat ./test/recovery ./test/e2e ./test/exactlyonce ./test/security ./test/pattern ./test/...
 	cd test/deploy/lint && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
 
 .PHONY: docs
