@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 )
 
 // Subjects named after records are refused at the start where nothing is a record: no event could be sent.
 func TestSubjectsNamedAfterRecords(t *testing.T) {
 	t.Parallel()
 	const refused = "names subjects after records"
+	refusing := freeport.Refusing(t)
 	tests := []struct {
 		name string
 		args []string
@@ -19,14 +21,14 @@ func TestSubjectsNamedAfterRecords(t *testing.T) {
 		{"a payload as it is", []string{"-value.converter.value.subject.name.strategy", "RecordNameStrategy"}, "value.converter: subject.name.strategy: RecordNameStrategy " + refused},
 		{"an expanded payload", []string{"-value.converter.value.subject.name.strategy", "TopicRecordNameStrategy", "-table.expand.json.payload"}, "value.converter: subject.name.strategy: TopicRecordNameStrategy " + refused},
 		{"an envelope", []string{"-value.converter.value.subject.name.strategy", "RecordNameStrategy", "-table.fields.additional.placement", "type:envelope"}, ""},
-		{"a key beside an envelope", []string{"-key.converter", "avro", "-key.converter.schema.registry.url", "http://127.0.0.1:1", "-key.converter.key.subject.name.strategy", "RecordNameStrategy",
+		{"a key beside an envelope", []string{"-key.converter", "avro", "-key.converter.schema.registry.url", "http://" + refusing, "-key.converter.key.subject.name.strategy", "RecordNameStrategy",
 			"-table.fields.additional.placement", "type:envelope"}, "key.converter: subject.name.strategy: RecordNameStrategy " + refused},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			code, _, stderr := execute(t, nil, append([]string{"-check", "-bootstrap.servers", "127.0.0.1:1", "-database.url", "postgres://u@127.0.0.1:1/d",
-				"-value.converter", "avro", "-value.converter.schema.registry.url", "http://127.0.0.1:1"}, test.args...)...)
+			code, _, stderr := execute(t, nil, append([]string{"-check", "-bootstrap.servers", refusing, "-database.url", "postgres://u@" + refusing + "/d",
+				"-value.converter", "avro", "-value.converter.schema.registry.url", "http://" + refusing}, test.args...)...)
 			if got := strings.Contains(stderr, refused); got != (test.want != "") || !strings.Contains(stderr, test.want) || got != (code == daemon.Config) {
 				t.Errorf("exit %d, want %q in\n%s", code, test.want, stderr)
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/cmd/internal/daemon"
+	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 )
 
 // Two ways to give one secret are a contradiction, whichever would win, and none of them shows.
@@ -76,6 +77,7 @@ func TestUnreadableFilesAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	none := filepath.Join(dir, "none")
+	refusing := freeport.Refusing(t)
 	tests := []struct {
 		args   []string
 		option string
@@ -87,7 +89,7 @@ func TestUnreadableFilesAreNamed(t *testing.T) {
 		{[]string{"-web.config.file", none}, "web.config.file"},
 	}
 	for _, test := range tests {
-		code, _, stderr := execute(t, nil, append([]string{"-bootstrap.servers", "127.0.0.1:1", "-database.url", "postgres://u@127.0.0.1:1/d", "-database.sslmode", "require", "-web.listen-address", "127.0.0.1:0"}, test.args...)...)
+		code, _, stderr := execute(t, nil, append([]string{"-bootstrap.servers", refusing, "-database.url", "postgres://u@" + refusing + "/d", "-database.sslmode", "require", "-web.listen-address", "127.0.0.1:0"}, test.args...)...)
 		if code != daemon.Config || !strings.Contains(stderr, test.option) || strings.Contains(stderr, "geheim") {
 			t.Errorf("%v: exit %d and\n%s", test.args, code, stderr)
 		}
@@ -97,8 +99,9 @@ func TestUnreadableFilesAreNamed(t *testing.T) {
 // The check tells of both sides and ends with the gravest code, in either form.
 func TestCheckWithoutServers(t *testing.T) {
 	t.Parallel()
+	refusing := freeport.Refusing(t)
 	for format, want := range map[string]string{"text": "error    kafka.bootstrap.servers", "json": `"check": "postgresql.connection"`} {
-		code, stdout, stderr := execute(t, nil, "-check", "-check.format", format, "-bootstrap.servers", "127.0.0.1:1", "-database.url", "postgres://u:geheim@127.0.0.1:1/d")
+		code, stdout, stderr := execute(t, nil, "-check", "-check.format", format, "-bootstrap.servers", refusing, "-database.url", "postgres://u:geheim@"+refusing+"/d")
 		if code != daemon.Restart || !strings.Contains(stdout, want) || stderr != "" || strings.Contains(stdout, "geheim") {
 			t.Errorf("%s: exit %d, stdout\n%s\nstderr\n%s", format, code, stdout, stderr)
 		}
