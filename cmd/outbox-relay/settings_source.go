@@ -34,7 +34,8 @@ func (s *settings) declareSlot(g *options.Group) {
 	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
 	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
 	g.Bool(&s.relay.DropSlotOnStop, "slot.drop.on.stop", false, "for tests: drop the slot after a graceful shutdown and recreate it at startup; events in between are lost")
-	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table")
+	// Earlier releases created publications with quotes or a comment in the name, and their slots depend on them.
+	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table", options.Verbatim())
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
 		word[start.Autocreate], options.OneOf("filtered", "all_tables", "no_tables", "disabled"))
