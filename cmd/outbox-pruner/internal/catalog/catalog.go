@@ -122,16 +122,28 @@ func (t *Table) checkPrivileges(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // leavesSQL walks from each leaf up to the table, which is its own leaf if it is not partitioned.
-const leavesSQL = `WITH RECURSIVE up(leaf, rel, print, ground) AS (
-		SELECT c.oid, c.oid, '', '' FROM pg_catalog.pg_class c WHERE c.relkind <> 'p' AND (c.oid = $1 OR c.oid IN (SELECT relid FROM pg_catalog.pg_partition_tree($1::oid::regclass)))
+//
+// A relation has been a partition since its creation if an inherited column's row in pg_attribute comes from the
+// command that wrote the system columns: ATTACH and DETACH rewrite the former, and nothing rewrites the latter.
+// Rows with an xmax are not trusted, because their cmin is overwritten. The leaf must also have its first
+// file node, name and schema.
+const leavesSQL = `WITH RECURSIVE up(leaf, rel, print, ground, born) AS (
+		SELECT c.oid, c.oid, '', '', c.oid <> $1 FROM pg_catalog.pg_class c WHERE c.relkind <> 'p' AND (c.oid = $1 OR c.oid IN (SELECT relid FROM pg_catalog.pg_partition_tree($1::oid::regclass)))
 	UNION ALL
-		SELECT up.leaf, i.inhparent, up.print || i.inhparent || '/' || i.xmin::text || ' ', up.ground || 'c' || c.xmin::text || '/' || n.xmin::text || ' '
+		SELECT up.leaf, i.inhparent, up.print || i.inhparent || '/' || i.xmin::text || ' ', up.ground || 'c' || c.xmin::text || '/' || n.xmin::text || ' ',
+			up.born AND i.xmin = a.xmin AND i.xmax::text = '0' AND a.xmax::text = '0' AND i.cmin::text::int8 > a.cmin::text::int8
+				AND EXISTS (SELECT FROM pg_catalog.pg_attribute u WHERE u.attrelid = up.rel AND u.attnum > 0 AND u.attinhcount = 1
+					AND NOT u.attislocal AND u.xmin = a.xmin AND u.cmin = a.cmin AND u.xmax::text = '0')
 		FROM up JOIN pg_catalog.pg_inherits i ON i.inhrelid = up.rel
 		JOIN pg_catalog.pg_class c ON c.oid = up.rel JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+		JOIN pg_catalog.pg_attribute a ON a.attrelid = up.rel AND a.attname = 'tableoid'
 		WHERE up.rel <> $1
 	)
-	SELECT up.leaf, n.nspname::text, c.relname::text, c.relkind::text || c.relpersistence::text, up.print, up.ground, coalesce(pg_catalog.pg_relation_filenode(up.leaf), 0)
+	SELECT up.leaf, n.nspname::text, c.relname::text, c.relkind::text || c.relpersistence::text, up.print, up.ground, coalesce(pg_catalog.pg_relation_filenode(up.leaf), 0),
+		CASE WHEN up.born AND c.xmin = a.xmin AND pg_catalog.age(n.xmin) >= pg_catalog.age(a.xmin)
+			AND pg_catalog.pg_relation_filenode(up.leaf) = up.leaf THEN a.xmin::text::int8 ELSE 0 END
 	FROM up JOIN pg_catalog.pg_class c ON c.oid = up.leaf JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+	JOIN pg_catalog.pg_attribute a ON a.attrelid = up.leaf AND a.attname = 'tableoid'
 	WHERE up.rel = $1`
 
 // Leaves returns the relations that hold the table's rows: itself, or its partitions that have none of their own. One
@@ -143,7 +155,7 @@ func (t *Table) Leaves(ctx context.Context, conn *pgx.Conn) (map[uint32]proof.Le
 	var kind string
 	var leaf proof.Leaf
 	var unlogged error
-	err := replication.EachRow(ctx, conn, []any{&oid, &name.Schema, &name.Table, &kind, &leaf.Print, &leaf.Ground, &leaf.Node}, func() error {
+	err := replication.EachRow(ctx, conn, []any{&oid, &name.Schema, &name.Table, &kind, &leaf.Print, &leaf.Ground, &leaf.Node, &leaf.Creator}, func() error {
 		if unlogged == nil {
 			unlogged = checkLogged(name, kind)
 		}

@@ -57,6 +57,9 @@ type Leaf struct {
 	Ground string `json:"ground"`
 	Node   uint32 `json:"node"`           // relation's file node, a part of Print
 	From   XID    `json:"from,omitempty"` // rows of transactions before it are unproven; 0 for no limit
+
+	// Creator is the xmin of the transaction that created it as a partition; 0 if it may have held rows outside the table.
+	Creator uint32 `json:"-"`
 }
 
 // Slot is what is known of one slot.
@@ -153,6 +156,8 @@ func (l *Ledger) begin(leaves map[uint32]Leaf, fresh XID) (moved bool) {
 		case seen && before.Print == leaf.Print:
 			leaf.From = before.From
 			moved = moved || before.Ground != leaf.Ground
+		case !seen && leaf.Creator != 0: // other transactions could only write to it as a partition
+			leaf.From = fresh - XID(uint32(fresh)-leaf.Creator) + 1
 		default:
 			leaf.From = fresh + 1
 		}

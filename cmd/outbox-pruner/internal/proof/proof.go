@@ -49,8 +49,8 @@
 //     of what the reader asks for by name. Both write a new version of a row of pg_class (or of pg_namespace, for a schema's
 //     name), whose xmin is a part of Slot.Ground and Leaf.Ground. Other DDL does so too, and ends ranges needlessly.
 //   - A table or partition that is not logged: its rows are in no WAL. It is refused.
-//   - A partition that is attached brings rows that were never published, and cannot be told from one that was made as a
-//     partition. Each counts from when it was first seen.
+//   - A partition that is attached brings rows that were never published, so it counts from when it was first seen.
+//     One that the catalog shows was created as a partition counts from the next transaction (Leaf.Creator).
 //   - An UPDATE gives a row a new number, by which one that was never relayed passes for a later one. An outbox is for
 //     inserting only; the caller says so if PostgreSQL's statistics show updates.
 //   - A position that somebody moved by hand (pg_replication_slot_advance, pg_copy_logical_replication_slot), and a reader that

@@ -43,7 +43,7 @@ var between = []struct{ name, ddl, sql, left string }{
 	{"an index of partitions", rangeDDL, `CREATE INDEX ON outbox (payload)`, ""},
 	{"a new partition", rangeDDL, highDDL + `INSERT INTO outbox VALUES (2)`, ""},
 
-	{"rows of a partition that the pruner has not seen", rangeDDL, highDDL + `INSERT INTO outbox VALUES (102)`, "102"},
+	{"rows of a new partition that the pruner has not seen", rangeDDL, highDDL + `INSERT INTO outbox VALUES (102)`, ""},
 	{"another name of a partition", rangeDDL, `ALTER TABLE low RENAME TO away; INSERT INTO away VALUES (2); ALTER TABLE away RENAME TO low`, "2 3"},
 	{"a partition attached", rangeDDL, strayDDL + `INSERT INTO high VALUES (102); ` + attach, "102"},
 	{"a partition out and in", rangeDDL, `ALTER TABLE outbox DETACH PARTITION low; INSERT INTO low VALUES (2); ALTER TABLE outbox ATTACH PARTITION low FOR VALUES FROM (0) TO (100)`, "1 2 3"},
