@@ -93,6 +93,18 @@ func TestQuotedTableNamesKeepTheirQuotes(t *testing.T) {
 	}
 }
 
+func TestOnlyPartitionsDropTrimsPartitions(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]bool{
+		"-partitions=drop": true, "-partitions.drop": false, "-partitions=drop -partitions.drop": false, "-partitions=detach": false,
+	} {
+		set, s := declare()
+		if err := set.Parse(strings.Fields(args), nil); err != nil || s.prune.TrimPartitions != want {
+			t.Errorf("%s: TrimPartitions = %t, %v", args, s.prune.TrimPartitions, err)
+		}
+	}
+}
+
 func TestSlotsAndPublications(t *testing.T) {
 	t.Parallel()
 	set, s := declare()

@@ -39,7 +39,7 @@ func (s *settings) declarePartitions(g *options.Group) {
 	g.String((*string)(&s.prune.Partitions), "partitions", string(prune.Keep),
 		"what to do with an expired partition: keep it and delete its rows, or drop or detach it, which requires the owner's privileges",
 		options.OneOf(string(prune.Keep), string(prune.Drop), string(prune.Detach)))
-	g.Bool(&s.dropPartitions, "partitions.drop", false, "same as -partitions drop")
+	g.Bool(&s.dropPartitions, "partitions.drop", false, "like -partitions drop, but rows stay until their whole partition expires, which avoids deleting them one by one")
 	g.Int(&s.prune.Ahead, "partitions.ahead", 0, "`number` of future partitions to maintain, sized and named like the newest one",
 		options.AtLeast(0), options.AtMost(366))
 }
@@ -78,6 +78,7 @@ func (s *settings) completePartitions(set *options.Set) error {
 		s.prune.Zone = nil
 	}
 	if !s.dropPartitions {
+		s.prune.TrimPartitions = s.prune.Partitions == prune.Drop
 		return nil
 	}
 	if set.Source("partitions").Kind != options.Default && s.prune.Partitions != prune.Drop {

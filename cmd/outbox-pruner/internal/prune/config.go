@@ -49,6 +49,8 @@ type Config struct {
 
 	Partitions PartitionAction // defaults to Keep
 	Ahead      int             // future partitions to maintain
+	// TrimPartitions deletes expired rows from partitions that have not expired yet.
+	TrimPartitions bool
 
 	BatchPages       int           // maximum pages per transaction
 	BatchSize        int           // maximum rows per transaction; 0 for no limit

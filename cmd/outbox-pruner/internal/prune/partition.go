@@ -86,7 +86,7 @@ func (s *pass) expired(part catalog.Partition) bool {
 }
 
 // prunePartitions removes expired partitions, and returns the leaves whose rows are deleted individually:
-// those without an upper bound, and those that cannot be dropped because some row must stay.
+// those without an upper bound, those that cannot be dropped because some row must stay, and those to trim.
 //
 // The application's writers queue behind a lock request, so the first lock timeout ends all attempts of this pass.
 func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition) ([]uint32, error) {
@@ -95,6 +95,9 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition) (
 		return leaves, err
 	}
 	for _, part := range parts {
+		if !s.expired(part) && s.cfg.TrimPartitions {
+			continue
+		}
 		if s.expired(part) && !isLocked(s.held) {
 			kept, err := s.removePartition(ctx, part)
 			if err != nil {

@@ -37,6 +37,7 @@ func TestPartitionsAreDropped(t *testing.T) {
 		left, partitions string
 	}{
 		"dropped":       {``, drop, "101", "0"},
+		"trimmed":       {``, func(c *prune.Config) { c.Partitions, c.TrimPartitions = prune.Drop, true }, "", "0"},
 		"kept":          {``, func(*prune.Config) {}, "", "0 10"},
 		"with unproven": {`INSERT INTO outbox VALUES (0, current_date - 10)`, drop, "0 101", "0 10"},
 	} {
