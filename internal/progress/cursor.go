@@ -77,6 +77,9 @@ func (c *Cursor) Vacate(last int64) {
 	c.Skipped.Add(Range{1, min(last, c.Settled())})
 }
 
+// CoveredUpTo counts the positions from 1 to last that the cursor covers. last must not exceed Done.
+func (c *Cursor) CoveredUpTo(last int64) int64 { return c.covered(Range{1, last}).Count() }
+
 // Vacated returns the position up to which the table is known to have been empty.
 func (c *Cursor) Vacated() int64 {
 	if len(c.Skipped) > 0 && c.Skipped[0].Lo == 1 {

@@ -176,11 +176,13 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *progress.Observa
 // notePruned starts to watch the positions whose rows were deleted after their delivery.
 func (s *Source) notePruned(o *outbox, seen *progress.Observation, h replication.Handler) error {
 	for _, r := range seen.Pruned(&o.read) {
+		o.vanished.rowsPruned(r.Len())
 		if err := s.note(entry{of: o, from: r.Lo, at: r.Hi, kind: pruned}, h); err != nil {
 			return err
 		}
 	}
 	if last := seen.Vacant(&o.read); last > o.read.Vacated() {
+		o.vanished.rowsPruned(o.read.CoveredUpTo(last))
 		return s.note(entry{of: o, at: last, kind: vacated}, h)
 	}
 	return nil

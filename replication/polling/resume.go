@@ -26,8 +26,9 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 			return err
 		}
 		o.verified = seen.Now
-		o.acked.Vacate(seen.Vacant(&row.Cursor))
-		if err := s.completeState(ctx, o, row.State, seen); err != nil {
+		vacant := seen.Vacant(&row.Cursor)
+		o.acked.Vacate(vacant)
+		if err := s.completeState(ctx, o, row.State, seen, row.CoveredUpTo(vacant)); err != nil {
 			return err
 		}
 		o.head.current = cmp.Or(o.head.current, seen.Head(&o.acked))
@@ -40,8 +41,9 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 	return s.handleReset(ctx, o, reset, seen)
 }
 
-// completeState derives from the table what the progress row does not store.
-func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.State, seen *progress.Observation) error {
+// completeState derives from the table what the progress row does not store. pruned is the
+// number of delivered rows that were deleted since it was written.
+func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.State, seen *progress.Observation, pruned int64) error {
 	activity, err := o.numbered.Activity(ctx, s.conn)
 	if err != nil {
 		return err
@@ -50,8 +52,9 @@ func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.S
 	switch stored.Origin {
 	case o.numbered.Origin:
 		baseline = stored.Activity
+		baseline.Deleted += pruned
 	case progress.Origin{}: // a new row, or one without the optional columns
-		baseline.Deleted = 0
+		baseline.Deleted = min(pruned, activity.Deleted)
 		skipped, err := o.numbered.FindSkipped(ctx, s.conn, o.acked.Settled())
 		if err != nil {
 			return err

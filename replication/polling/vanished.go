@@ -37,11 +37,13 @@ type vanished struct {
 	baseline  progress.Activity // from before any unread row was inserted
 	candidate progress.Activity // the next baseline,
 	promoteAt int64             // once this position is settled
+	prunedAt  time.Time         // when delivered rows were last found deleted
 }
 
 type unusedRun struct {
 	progress.Range
-	closedAt time.Time
+	closedAt  time.Time
+	suspected bool // the last check found evidence
 }
 
 // start begins at a cursor. last is the sequence's value.
@@ -58,8 +60,17 @@ func (v *vanished) rowRead(position int64) {
 func (v *vanished) gapsClosed(gaps progress.Ranges) {
 	for _, gap := range gaps {
 		if gap.Len() >= longRun {
-			v.runs = append(v.runs, unusedRun{gap, time.Now()})
+			v.runs = append(v.runs, unusedRun{Range: gap, closedAt: time.Now()})
 		}
+	}
+}
+
+// rowsPruned records that delivered rows were deleted, which is no evidence of a loss.
+func (v *vanished) rowsPruned(rows int64) {
+	if rows > 0 {
+		v.baseline.Deleted += rows
+		v.candidate.Deleted += rows
+		v.prunedAt = time.Now()
 	}
 }
 
@@ -94,22 +105,28 @@ func (v *vanished) checkTail(c *progress.Cursor, last int64, now progress.Activi
 // checkRuns returns the number of positions in long runs whose rows were removed, and the
 // runs for which no such evidence has turned up.
 func (v *vanished) checkRuns(c *progress.Cursor, last int64, now progress.Activity) (removed int64, unexplained []progress.Range) {
-	if now.Deleted < v.baseline.Deleted { // the statistics were reset
-		v.baseline.Deleted = 0
+	if now.Inserted < v.baseline.Inserted { // the statistics were reset
+		v.baseline.Inserted, v.baseline.Deleted, v.candidate = 0, 0, now
 	}
 	var pending []unusedRun
 	for _, run := range v.runs {
+		// The evidence must last, because the pruner does not delete in the order of positions.
+		evidence := now.Storage != v.baseline.Storage || now.Deleted-v.baseline.Deleted >= run.Len()/2
 		switch {
-		case now.Storage != v.baseline.Storage || now.Deleted-v.baseline.Deleted >= run.Len()/2:
+		case evidence && run.suspected:
 			removed += run.Len()
-		case time.Since(run.closedAt) > statisticsDelay:
+		case !evidence && time.Since(run.closedAt) > statisticsDelay:
 			unexplained = append(unexplained, run.Range)
 		default:
+			run.suspected = evidence
 			pending = append(pending, run)
 		}
 	}
 	v.runs = pending
 	if len(pending) == 0 && c.Settled() >= v.promoteAt {
+		if time.Since(v.prunedAt) < statisticsDelay && now.Storage == v.candidate.Storage { // they may not count those rows yet
+			now.Deleted = max(now.Deleted, v.candidate.Deleted)
+		}
 		v.baseline, v.candidate, v.promoteAt = v.candidate, now, last
 	}
 	return removed, unexplained

@@ -1,6 +1,7 @@
 package polling_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -88,5 +89,34 @@ func TestUnusedPositionsRaiseNoAlarm(t *testing.T) {
 	awaitRenewals(t, db, 2)
 	if err := r.source.Unhealthy(); err != nil || len(report.vanished) > 0 {
 		t.Errorf("%d reports of vanished events; health: %v", len(report.vanished), err)
+	}
+}
+
+func TestPruningBesideALargeRollbackRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	for _, stopped := range []bool{false, true} {
+		t.Run(fmt.Sprintf("stopped=%t", stopped), func(t *testing.T) {
+			t.Parallel()
+			db := outboxDB(t)
+			report, cfg := newEvents(), config(t, db.DSN, "a")
+			cfg.Recheck = 100 * time.Millisecond
+			r := run(t, cfg, report, newCollector())
+			executeAndFlush(t, db, insertSQL("old", 500))
+			await(t, db, `SELECT done = 500 FROM outbox_relay`)
+			if stopped {
+				r.end(t, true)
+			}
+			executeAndFlush(t, db, `BEGIN;`+insertSQL("", 200)+`ROLLBACK;`+insertSQL("next", 1))
+			executeAndFlush(t, db, `DELETE FROM outbox WHERE position <= 400`)
+			await(t, db, `SELECT pg_stat_get_tuples_deleted('outbox'::regclass) = 400`)
+			if stopped {
+				run(t, cfg, report, newCollector())
+			}
+			await(t, db, `SELECT skipped = '{[1,400],[501,700]}' FROM outbox_relay`)
+			awaitRenewals(t, db, 3)
+			if len(report.vanished) > 0 {
+				t.Errorf("%d events were reported as vanished", <-report.vanished)
+			}
+		})
 	}
 }
