@@ -11,13 +11,15 @@ import (
 func (s *settings) declareRetryLimits(g *options.Group) {
 	var timeoutMs int
 	var maxDelay time.Duration
-	g.Int(&timeoutMs, "errors.retry.timeout", -1, "`milliseconds` to retry a transient Kafka error before exiting with code 1; -1 and 0 retry forever",
+	g.Int(&timeoutMs, "errors.retry.timeout", -1,
+		"`milliseconds` to retry a transient Kafka error; then the events become dead letters if errors.tolerance is all "+
+			"and a broker responded, otherwise the relay exits with code 1. -1 and 0 retry forever",
 		options.AtLeast(-1))
 	g.Duration(&maxDelay, "errors.retry.delay.max.ms", 0, "if set, an upper limit for retry.backoff.ms and retry.backoff.max.ms",
 		options.AtLeast(time.Duration(0)))
 	g.Rule(func() error {
 		const longestMs = int64(math.MaxInt64 / time.Millisecond)
-		s.relay.RetryTimeout = time.Duration(min(int64(max(timeoutMs, 0)), longestMs)) * time.Millisecond
+		s.kafka.RetryTimeout = time.Duration(min(int64(max(timeoutMs, 0)), longestMs)) * time.Millisecond
 		if maxDelay > 0 {
 			s.kafka.RetryBackoff = min(s.kafka.RetryBackoff, maxDelay)
 			s.kafka.RetryBackoffMax = min(s.kafka.RetryBackoffMax, maxDelay)

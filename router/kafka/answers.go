@@ -179,6 +179,12 @@ func (s *session) failed(p *partition, err error, now time.Time) {
 	if !errors.Is(err, sarama.ErrInvalidMessage) { // whose checksum is looked at first
 		p.doubtful = true
 	}
+	if expired := s.retriesExhausted(&p.failing, p.topic.name, now, err); expired != nil {
+		s.countFailure(p, reasonOf(err))
+		s.refuseBatch(p, reasonOf(err), expired.Error())
+		s.schedule(p, now)
+		return
+	}
 	p.retryAt = now.Add(s.cfg.backoff(p.attempts))
 	at := where{topic: p.topic.name, partition: p.id}
 	if p.leader != nil {

@@ -78,6 +78,10 @@ type Config struct {
 	// AbandonTimeout is how long Run, when it stops early, waits for answers to
 	// requests in flight. Our own; defaults to 5 s.
 	AbandonTimeout time.Duration
+	// RetryTimeout limits how long a transient error is retried (errors.retry.timeout).
+	// Then the records become dead letters if a broker responded and DeadLetters is
+	// set; otherwise Run returns a WornError. 0 retries forever.
+	RetryTimeout time.Duration
 
 	Security      Security
 	TopicCreation TopicCreation

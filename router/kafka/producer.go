@@ -245,6 +245,8 @@ type trouble struct {
 	state   *Status // says since when, and how many failures there were
 	marks   int
 	limiter loglimit.Limiter
+	clock   retryClock
+	expired error // ends the session
 }
 
 // where is what a failure is about; empty strings and negative numbers say nothing.
@@ -257,6 +259,9 @@ type where struct {
 // raise counts a failure and sets the mark of what failed.
 func (t *trouble) raise(mark *bool, now time.Time, at where, err error) {
 	t.obs.Failure(reasonOf(err))
+	if t.expired == nil {
+		t.expired = t.clock.check(mark, now, err)
+	}
 	if !*mark {
 		*mark = true
 		t.marks++
@@ -289,6 +294,7 @@ func (t *trouble) clear(mark *bool, now time.Time) {
 		return
 	}
 	*mark = false
+	t.clock.reset(mark)
 	if t.marks--; t.marks > 0 {
 		return
 	}

@@ -49,7 +49,7 @@ func newSession(p *Producer, src Source) *session {
 		questions: questions{asked: make(chan *question, 1), refreshAt: time.Now().Add(p.cfg.MetadataMaxAge)},
 		topics:    make(map[string]*topic),
 		mail:      newMailbox(),
-		trouble:   trouble{log: p.log, obs: p.obs, state: &p.state},
+		trouble:   trouble{log: p.log, obs: p.obs, state: &p.state, clock: retryClock{timeout: p.cfg.RetryTimeout, since: map[*bool]time.Time{}}},
 		batchCap:  max(1, min(p.cfg.BatchSize, p.requestCap())-batchOverhead),
 	}
 	p.who = p.who.raised() // what the Run before left on its way must not land behind what this one sends
@@ -135,6 +135,8 @@ func (s *session) finished() (error, bool) {
 	switch {
 	case s.fatal != nil:
 		return s.fatal, true
+	case s.trouble.expired != nil:
+		return s.trouble.expired, true
 	case s.held > 0 && (s.txn == nil || s.unsendable == nil): // a transaction is aborted, so nothing is gained by waiting
 		return nil, false
 	case s.unsendable != nil:

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -177,6 +178,12 @@ func (s *session) lead(p *partition, pm *sarama.PartitionMetadata, now time.Time
 func (s *session) lookAgain(t *topic, err error, now time.Time) {
 	if !t.needed() {
 		return // nobody waits; the next message asks
+	}
+	if code, ok := errors.AsType[sarama.KError](err); ok && t.failing {
+		if expired := s.retriesExhausted(&t.failing, t.name, now, err); expired != nil {
+			s.refuseTopic(t, code, expired.Error())
+			return
+		}
 	}
 	t.attempts++
 	t.lookupAt = now.Add(s.cfg.backoff(t.attempts))

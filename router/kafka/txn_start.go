@@ -52,6 +52,9 @@ func (t *transactor) start(ctx context.Context, reader *kafkaread.Reader) error 
 			s.trouble.raise(&s.askFailing, now, where{partition: -1}, err)
 		}
 		s.report()
+		if s.trouble.expired != nil {
+			return s.trouble.expired
+		}
 		if backoff.Sleep(ctx, s.cfg.backoff(attempt)) != nil {
 			return context.Cause(ctx)
 		}

@@ -43,6 +43,7 @@ func (s *Service) sendRecords(ctx context.Context) {
 // producerConfig removes the settings that only make sense for events.
 func producerConfig(config kafka.Config) kafka.Config {
 	config.DeadLetters = kafka.DeadLetters{}
+	config.RetryTimeout = 0
 	config.AbandonTimeout = 100 * time.Millisecond
 	return config
 }

@@ -55,6 +55,9 @@ func producerError(origin pipeline.Origin, err error) error {
 	if record, ok := errors.AsType[*kafka.RecordError](err); ok {
 		return origin.Rejected(record)
 	}
+	if errors.As(err, new(*kafka.WornError)) {
+		return pipeline.Fatal(err)
+	}
 	if errors.Is(err, kafka.ErrTransaction) {
 		return transactionError(err)
 	}

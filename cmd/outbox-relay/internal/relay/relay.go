@@ -29,7 +29,6 @@ type Config struct {
 	Limits          queue.Limits
 	ReadyMaxAge     time.Duration // ready.max-age
 	ShutdownTimeout time.Duration // shutdown.timeout
-	RetryTimeout    time.Duration // errors.retry.timeout; 0 retries forever
 	DropSlotOnStop  bool          // slot.drop.on.stop
 	Tracer          *otlp.Tracer  // may be nil
 	Metrics         *health.Metrics

@@ -100,10 +100,6 @@ func (s *session) run(ctx, stop context.Context) error {
 	defer s.source.Close()
 	var producer errgroup.Group
 	producer.Go(func() error { return s.produce(ctx) })
-	producer.Go(func() error {
-		s.enforceRetryTimeout(ctx)
-		return nil
-	})
 
 	err := s.read(ctx, stop)
 	s.abort(err)
