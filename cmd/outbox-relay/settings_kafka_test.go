@@ -14,7 +14,7 @@ func TestErrorsOptions(t *testing.T) {
 	if d := s.kafka.DeadLetters; d.Topic != "dead" || !d.Context || d.Connector != "s" || d.ReplicationFactor != -1 || d.LogEach || d.LogRecord {
 		t.Errorf("dead letters: %+v", d)
 	}
-	want := pipeline.Errors{DeadLetters: true, FailUnexpanded: true, Unlisted: pipeline.UnlistedAuto, Skip: pipeline.Skip{Place: pipeline.Place{LSN: 10, Row: 2}, ID: "x"}}
+	want := pipeline.Errors{DeadLetters: true, FailUnexpanded: true, Unlisted: pipeline.UnlistedPause, Skip: pipeline.Skip{Place: pipeline.Place{LSN: 10, Row: 2}, ID: "x"}}
 	if got := s.relay.Errors; got != want {
 		t.Errorf("policy %+v, want %+v", got, want)
 	}

@@ -67,10 +67,10 @@ func (s *settings) declareTables(g *options.Group) {
 	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required")
 	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
 	g.Bool(&s.router.MessageFieldsNull, "message.fields.null.include", false, "keep the null fields of logical messages")
-	options.Parsed(g, &s.relay.Errors.Unlisted, "table.unnamed.handling.mode", string(pipeline.UnlistedAuto),
+	options.Parsed(g, &s.relay.Errors.Unlisted, "table.unnamed.handling.mode", string(pipeline.UnlistedPause),
 		"how to handle rows of a published table that looks like an outbox but is in no list: fail exits, warn ignores them, "+
-			"auto pauses if the publication names the table and warns otherwise",
-		word[pipeline.UnlistedMode], options.OneOf("auto", "fail", "warn"))
+			"pause waits for a fix if the publication names the table and warns otherwise, auto exits where pause waits",
+		word[pipeline.UnlistedMode], options.OneOf("pause", "auto", "fail", "warn"))
 	list(&s.relay.ExcludeColumns, "column.exclude.list", "", "`columns` to exclude, as regular expressions that match the full schema.table.column name")
 }
 

@@ -52,6 +52,7 @@ func TestUnlistedTableModes(t *testing.T) {
 	relay := d.relay(t, next, "-slot.create", "-table.unnamed.handling.mode=fail").Streaming(t)
 	d.Exec(t, `INSERT INTO other VALUES (gen_random_uuid(), 'order', 'k', 'Placed', '{}')`)
 	relay.MustEnd(t, exitConfiguration, "public.other")
+	d.relay(t, next, "-table.unnamed.handling.mode=auto").MustEnd(t, exitConfiguration, "public.other")
 
 	d.writeEvents(t)
 	relay = d.relay(t, next, "-table.unnamed.handling.mode=warn").Streaming(t)

@@ -8,14 +8,15 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// UnlistedMode is table.unnamed.handling.mode. The zero value means UnlistedAuto.
+// UnlistedMode is table.unnamed.handling.mode. The zero value means UnlistedPause.
 type UnlistedMode string
 
 // The ways to handle a row of a published table that looks like an outbox but is not listed.
 const (
-	UnlistedAuto UnlistedMode = "auto" // pause if the publication names the table, otherwise ignore the row
-	UnlistedFail UnlistedMode = "fail" // stop the relay
-	UnlistedWarn UnlistedMode = "warn" // ignore the row, unless the table is known to be a renamed outbox or a partition of one
+	UnlistedPause UnlistedMode = "pause" // pause if the publication names the table, otherwise ignore the row
+	UnlistedAuto  UnlistedMode = "auto"  // like UnlistedPause, but stop the relay instead of pausing
+	UnlistedFail  UnlistedMode = "fail"  // stop the relay
+	UnlistedWarn  UnlistedMode = "warn"  // ignore the row, unless the table is known to be a renamed outbox or a partition of one
 )
 
 // ErrStoppedWhilePaused ends a session that is shut down while the reader is paused.
@@ -62,6 +63,9 @@ func (h *Handler) pauseAt(row unlistedRow) error {
 		current, problem := h.catalog.classify(row)
 		if problem == nil && current {
 			return nil
+		}
+		if problem != nil && current && row.mode == UnlistedAuto {
+			return Fatal(replication.Configuration.Problem("table_unnamed", "%w", problem))
 		}
 		if problem != nil && problem.Error() != logged {
 			logged = problem.Error()
