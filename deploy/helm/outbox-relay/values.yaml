@@ -24,8 +24,8 @@ relay:
   publication.name: outbox_relay
   table.include.list: public.outbox
   bootstrap.servers: kafka:9092
-  # Fits the memory limit below, also with a dead-letter topic. Raise both together.
-  max.row.size: 16M
+  # The row limit follows max.request.size, and is 128M with a dead-letter topic. 16M fits the memory limit below:
+  # max.row.size: 16M
   # Events for a topic that does not exist wait, unless the relay may create it:
   # topic.creation.enable: true
   # topic.creation.default.partitions: 12
