@@ -110,3 +110,14 @@ func TestRowsBeforeAHoleAreDelivered(t *testing.T) {
 		t.Errorf("the slot still stands at %s: r1 is not confirmed", after)
 	}
 }
+
+// Dropping the slot would discard events that the right name still delivers.
+func TestMistypedPublicationName(t *testing.T) {
+	t.Parallel()
+	r := newRigOn(t, pgtest.SharedSince(t, pgtest.NewestMajor), outboxTable)
+	r.stream(t).Stop(t)
+	r.insert(t, "r1")
+	r.launch(t, "-publication.name=outbox_realy").MustEnd(t, exitHuman, "restore the previous value")
+	r.stream(t)
+	r.records(t, "r1")
+}
