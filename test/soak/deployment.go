@@ -65,7 +65,7 @@ func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 		p.options = append(p.options, "-slot.recover")
 	}
 	p.load.RowsPerSecond /= 2 // the ledger doubles the writes
-	if r.IntN(4) == 0 { // the pruner then empties the table, and the sequence takes long to catch up
+	if r.IntN(4) == 0 {       // the pruner then empties the table, and the sequence takes long to catch up
 		p.shape, p.load.RowsPerSecond, p.load.MaxRows, p.load.HugeShare = "a trickle", 40, 3, 0
 	}
 	p.deployment, p.others = d, min(p.others, 500)
