@@ -87,10 +87,11 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 		if exited && len(advice) == 0 {
 			advice = r.lastAdvice()
 		}
-		if halted = exited || !ready && len(advice) > 0; halted || ready && len(advice) == 0 {
+		// A relay that streams stays ready after a change that only polling or the next start would reject.
+		if halted = exited || len(advice) > 0; halted || ready {
 			return nil
 		}
-		return fmt.Errorf("%w; advice: %q", state, advice)
+		return state
 	})
 	return advice, halted, err
 }
