@@ -11,6 +11,9 @@ const (
 	// pipelineBytes is how much must be waiting before a broker with a request in flight gets
 	// another. Smaller requests would use up the five slots without filling the network path.
 	pipelineBytes = 512 << 10
+	// Only partitions with minPipelinedBatch bytes count toward that. A broker's cost is per batch,
+	// so records that are spread over hundreds of partitions gain more from waiting for the response.
+	minPipelinedBatch = 8 << 10
 
 	// An acknowledgement shows that the broker has state for this producer, but that state expires:
 	// by default one day after the newest record timestamp (producer.id.expiration.ms).
@@ -169,7 +172,9 @@ func (s *session) wantsRequest(n *node, now time.Time) bool {
 		if p.place != ready || p.leader != n {
 			continue
 		}
-		waiting += p.queue.bytes
+		if p.queue.bytes >= minPipelinedBatch {
+			waiting += p.queue.bytes
+		}
 		if waiting >= pipelineBytes || p.queue.bytes >= p.topic.maxBatch || p.unsent() != nil {
 			return true
 		}

@@ -58,6 +58,29 @@ func TestBacklogFillsFiveRequests(t *testing.T) {
 	}
 }
 
+// A broker's cost is per batch, so small batches grow during the previous request instead.
+func TestSmallBatchesAreNotPipelined(t *testing.T) {
+	t.Parallel()
+	const records = 8000
+	c := newCluster(t, kfake.SeedTopics(800, "a"))
+	awaitHold := c.holdResponsesFrom(t, 1)
+	all := messages("a", records, records)
+	for _, m := range all {
+		m.Value = append(m.Value, make([]byte, 250)...)
+	}
+	r, src := newRig(t, patient(c.config())), newSource(all...)
+	run := r.start(t, src)
+	awaitHold()
+	t.Cleanup(c.links[0].Heal)
+	r.awaitRequests(t, 1)
+	if s := r.Status(); s.Requests != 1 || s.InFlight == records {
+		t.Errorf("%d requests with %d records are in flight, want one with a part of them", s.Requests, s.InFlight)
+	}
+	c.links[0].Heal()
+	run.finish(src)
+	checkOnce(t, c, "a", src)
+}
+
 // The broker recognizes all five retried batches only if they keep their records and sequence numbers.
 func TestPipelinedBatchesAreRetriedWithoutDuplicates(t *testing.T) {
 	t.Parallel()
