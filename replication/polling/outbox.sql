@@ -63,5 +63,11 @@ $adopt    -- All tables of a relay share one mode. A relay with a slot drains it
     END IF;
     DELETE FROM $progress WHERE name = $name AND outbox = target;
     INSERT INTO $progress (name, outbox, done, mode) VALUES ($name, target, start_after, start_mode);
+    -- If that slot may have been lost since the relay's last checkpoint, make the relay recover the whole table.
+    IF EXISTS (SELECT FROM $progress p WHERE name = $name AND mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT EXISTS (
+        SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost' AND restart_lsn < greatest(p.slot_seen, p.filter_until)))
+    THEN
+        UPDATE $progress SET fresh = false, start_position = 0 WHERE name = $name AND outbox = target;
+    END IF;
 END
 $setup$;

@@ -94,7 +94,7 @@ func TestSetupWantsPlainNames(t *testing.T) {
 func TestRecoveryAdviceSendsTheRowsOfAnAddedTable(t *testing.T) {
 	t.Parallel()
 	db := outboxDB(t)
-	db.Exec(t, `UPDATE outbox_relay SET mode = 'replication', fresh = false, start_position = 0, checkpoint_at = now();
+	db.Exec(t, `UPDATE outbox_relay SET mode = 'replication', fresh = false, start_position = 0;
 		ALTER TABLE outbox RENAME TO outbox_old; CREATE TABLE outbox (LIKE outbox_old INCLUDING ALL);`+insertSQL("new", 3))
 	setUp(t, db, standard("public.outbox"))
 
@@ -108,4 +108,21 @@ func TestRecoveryAdviceSendsTheRowsOfAnAddedTable(t *testing.T) {
 	db.Exec(t, advice.SQL[0])
 	write(t, db.Connect(t), "next")
 	rows(startRelay(t, db)).want(t, "new1", "new2", "new3", "next")
+}
+
+// Only the old table's row shows that the slot was replaced, and the operator is told to delete that row.
+func TestTableAddedAfterSlotLossIsRecovered(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	db.Exec(t, `UPDATE outbox_relay SET mode = 'replication', fresh = false, start_position = 0, checkpoint_at = now(), slot_seen = '0/1';
+		ALTER TABLE outbox RENAME TO retired; CREATE TABLE outbox (LIKE retired INCLUDING ALL);`+insertSQL("new", 3))
+	setUp(t, db, standard("public.outbox"))
+	db.Exec(t, `DELETE FROM outbox_relay WHERE outbox = 'retired'::regclass`)
+
+	cfg := config(t, db.DSN, "a")
+	cfg.Recover = true
+	if cause, err := polling.Recover(t.Context(), cfg); cause == "" || err != nil {
+		t.Fatalf("no recovery started; error: %v", err)
+	}
+	rows(startRelay(t, db)).want(t, numbered("new", 3)...)
 }
