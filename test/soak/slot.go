@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // slotKinds destroy the replication slot. The relays must recover without an operator.
@@ -41,7 +42,16 @@ func recreateSlot(ctx context.Context, r *round, _ fault) error {
 		if _, err := conn.Exec(ctx, dropSlotSQL, r.name); err != nil {
 			return err
 		}
+		// The relays wait for a slot that is being created. That waits for writers, which whenDrained may
+		// block until the relays have caught up. The slot then stays dropped.
+		if _, err := conn.Exec(ctx, `SET statement_timeout = '2s'`); err != nil {
+			return err
+		}
 		_, err := conn.Exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, r.name)
+		const queryCanceled = "57014"
+		if failure, ok := errors.AsType[*pgconn.PgError](err); ok && failure.Code == queryCanceled {
+			return nil
+		}
 		return err
 	})
 }
