@@ -138,7 +138,8 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 		return nil, fmt.Errorf("parse the output of -check: %w\n%s", err, check.Tail(10))
 	}
 	for _, finding := range report.Checks {
-		if finding.Level == "error" && finding.Repair != "" && strings.HasPrefix(finding.Check, "postgresql.") {
+		statement := finding.Repair != "" && !strings.HasPrefix(finding.Repair, "-") // not options for a snapshot
+		if finding.Level == "error" && statement && strings.HasPrefix(finding.Check, "postgresql.") {
 			r.note("-check: %s", finding.Message)
 			repairs = append(repairs, finding.Repair)
 		}
