@@ -54,8 +54,10 @@ func hideRows(ctx context.Context, r *round, f fault) error {
 // switchMode restarts both relays in the other mode, in either order. It may switch back without
 // waiting for the first switch to complete.
 func switchMode(ctx context.Context, r *round, f fault) error {
-	if err := r.setUpProgress(ctx); err != nil {
-		return err
+	if !r.plan.polling && !r.plan.deployment.recover { // otherwise it is set up, and a swapped table needs =adopt
+		if err := r.setUpProgress(ctx); err != nil {
+			return err
+		}
 	}
 	random := f.random()
 	for range 1 + random.IntN(2) {
