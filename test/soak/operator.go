@@ -139,7 +139,7 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 	}
 	for _, finding := range report.Checks {
 		statement := finding.Repair != "" && !strings.HasPrefix(finding.Repair, "-") // not options for a snapshot
-		if finding.Level == "error" && statement && strings.HasPrefix(finding.Check, "postgresql.") {
+		if finding.Level == "error" && statement && !slices.Contains(repairs, finding.Repair) && strings.HasPrefix(finding.Check, "postgresql.") {
 			r.note("-check: %s", finding.Message)
 			repairs = append(repairs, finding.Repair)
 		}
@@ -237,6 +237,10 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 		}
 		if !r.awaitsOperator(code) && !listRetired {
 			return fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
+		}
+		// After a swap, no progress row shows that the relay has polled, so its first slot needs the option.
+		if r.plan.polling && strings.Contains(one.current().Tail(1), "If this is the first start, add -slot.create") {
+			r.createsSlot.Store(true)
 		}
 		if err := one.start(); err != nil {
 			return err

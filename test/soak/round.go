@@ -33,6 +33,7 @@ type round struct {
 
 	polls         atomic.Bool // the mode in which relays are started
 	listsRetired  atomic.Bool // they are also given the old table of a swap
+	createsSlot   atomic.Bool // and -slot.create
 	interventions int         // of the operator
 	recoveries    int         // of the slot, as logged
 	pruned        int         // rows that are no longer in the table at the end
@@ -160,6 +161,9 @@ func (r *round) launch(more ...string) (*procs.Proc, error) {
 	}, r.plan.options...)
 	if r.plan.transactional {
 		args = append(args, "-transactional.id", r.name)
+	}
+	if r.createsSlot.Load() {
+		args = append(args, "-slot.create")
 	}
 	if r.listsRetired.Load() {
 		args = append(args, "-table.include.list", "public.outbox,public."+retired)
