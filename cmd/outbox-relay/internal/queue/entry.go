@@ -14,18 +14,30 @@ type entry struct {
 	unacked bool // guarded by the queue's lock
 	index   int  // in Queue.entries; guarded by the queue's lock
 	class   int  // size class of buffer
+	slot    int  // in the free list of its class
 	cost    int  // bytes that count against the limit
 
 	buffer        []byte
 	headers       []router.Header
 	aggregateType string
 	message       kafka.Message
+
+	// firstHeader backs headers until a record has more than the id, which saves an object.
+	firstHeader [1]router.Header
 }
 
 const (
 	entryOverhead  = int(unsafe.Sizeof(entry{}))
 	headerOverhead = int(unsafe.Sizeof(router.Header{}))
 )
+
+// headerCost returns the memory for a record's list of headers, beyond entryOverhead.
+func headerCost(headers int) int {
+	if headers <= len(entry{}.firstHeader) {
+		return 0
+	}
+	return headers * headerOverhead
+}
 
 // payloadSize returns the number of bytes that set copies.
 func payloadSize(rec *router.Record) int {

@@ -19,35 +19,38 @@ func sizeClass(size int) (class, capacity int) {
 
 // pool keeps unused entries by size class. Only the Writer uses it.
 type pool struct {
-	classes [][]*entry
+	classes []freeList
 	bytes   int // total cost of the entries
 }
 
-func (p *pool) put(e *entry) {
+// register prepares for a new entry, which may then be put.
+func (p *pool) register(e *entry) {
 	for len(p.classes) <= e.class {
-		p.classes = append(p.classes, nil)
+		p.classes = append(p.classes, freeList{})
 	}
-	p.classes[e.class] = append(p.classes[e.class], e)
+	e.slot = p.classes[e.class].newSlot()
+}
+
+func (p *pool) put(e *entry) {
+	p.classes[e.class].put(e)
 	p.bytes += e.cost
 }
 
-// pop removes the most recently used entry of a class that is not empty.
-func (p *pool) pop(class int) *entry {
-	free := p.classes[class]
-	last := len(free) - 1
-	e := free[last]
-	free[last] = nil
-	p.classes[class] = free[:last]
+func (p *pool) remove(e *entry) {
+	p.classes[e.class].remove(e)
 	p.bytes -= e.cost
-	return e
 }
 
 // getAtLeast returns an entry of the class or, to save an allocation, one that is less
 // than twice as large and has at most maxCapacity. It returns nil if there is none.
 func (p *pool) getAtLeast(class, maxCapacity int) *entry {
 	for c := class; c < min(class+1<<classBits, len(p.classes)); c++ {
-		if free := p.classes[c]; len(free) > 0 && cap(free[len(free)-1].buffer) <= maxCapacity {
-			return p.pop(c)
+		if p.classes[c].count == 0 {
+			continue
+		}
+		if e := p.classes[c].next(); cap(e.buffer) <= maxCapacity {
+			p.remove(e)
+			return e
 		}
 	}
 	return nil
@@ -55,11 +58,15 @@ func (p *pool) getAtLeast(class, maxCapacity int) *entry {
 
 // evict removes an entry of the class that holds the most memory. The pool must not be empty.
 func (p *pool) evict() *entry {
-	victim, most := 0, 0
-	for class, free := range p.classes {
-		if len(free) > 0 && len(free)*free[0].cost > most {
-			victim, most = class, len(free)*free[0].cost
+	var victim *freeList
+	most := 0
+	for class := range p.classes {
+		if free := &p.classes[class]; free.count > 0 && free.count*free.next().cost > most {
+			victim, most = free, free.count*free.next().cost
 		}
 	}
-	return p.pop(victim)
+	e := victim.next()
+	p.remove(e)
+	victim.vacant = append(victim.vacant, e.slot)
+	return e
 }

@@ -29,6 +29,9 @@ func (l Limits) MaxMemory() int { return l.Bytes + min(l.Bytes/4, math.MaxInt-l.
 // MaxRecords returns how many records fit within both limits at most.
 func (l Limits) MaxRecords() int { return max(1, min(l.Records, l.Bytes/entryOverhead)) }
 
+// reusable reports whether an entry is pooled after its acknowledgement.
+func (l Limits) reusable(cost int) bool { return cost <= l.Bytes }
+
 // Config configures a Queue. The functions are optional.
 type Config struct {
 	Limits Limits
@@ -168,7 +171,7 @@ func (q *Queue) release(e *entry) {
 	e.unacked = false
 	q.unacked.records--
 	q.unacked.bytes -= e.cost
-	if e.cost > q.cfg.Limits.Bytes {
+	if !q.cfg.Limits.reusable(e.cost) {
 		q.discard(e)
 		return
 	}

@@ -101,7 +101,7 @@ func (w *Writer) acquire(size, headers int) *entry {
 	if size > w.queue.cfg.Limits.Bytes {
 		capacity = size // never reused, so rounding up would only waste memory
 	}
-	cost := entryOverhead + capacity + headers*headerOverhead
+	cost := entryOverhead + capacity + headerCost(headers)
 	if !w.fits(cost) && !w.reclaim(cost) {
 		return nil
 	}
@@ -140,8 +140,11 @@ func (w *Writer) reclaim(cost int) bool {
 // allocate creates an entry, and evicts unused ones of other sizes in exchange.
 func (w *Writer) allocate(class, capacity, cost int) *entry {
 	e := &entry{class: class, buffer: make([]byte, 0, capacity)}
-	e.message.Owner = e
+	e.message.Owner, e.headers = e, e.firstHeader[:0]
 	q := w.queue
+	if q.cfg.Limits.reusable(cost) {
+		w.pool.register(e)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for w.pool.bytes > 0 && w.pool.bytes+w.used.bytes+cost > q.cfg.Limits.MaxMemory() {
