@@ -27,6 +27,8 @@ func TestRenamedBeforeItsFirstRow(t *testing.T) {
 		{"and back", "public.outbox_v1", []string{`ALTER TABLE outbox RENAME TO outbox_v1`, insertInto("outbox_v1", "r1"),
 			`ALTER TABLE outbox_v1 RENAME TO outbox`, insertInto("outbox", "r2")}, []string{"r1", "r2"}},
 		{"to another schema", "attic.outbox", []string{`CREATE SCHEMA attic`, `ALTER TABLE outbox SET SCHEMA attic`, insertInto("attic.outbox", "r1")}, []string{"r1"}},
+		{"schema renamed and back", "attic.outbox", []string{`ALTER SCHEMA public RENAME TO attic`, insertInto("attic.outbox", "r1"),
+			`ALTER SCHEMA attic RENAME TO public`, insertInto("outbox", "r2")}, []string{"r1", "r2"}},
 		{"swapped in one transaction", "public.outbox_v1", []string{`DO $$ BEGIN ALTER TABLE outbox RENAME TO outbox_v1; CREATE TABLE outbox (LIKE outbox_v1 INCLUDING ALL);
 			ALTER PUBLICATION outbox_relay ADD TABLE outbox; ` + insertInto("outbox_v1", "r1") + `; END $$`, insertInto("outbox", "r2")}, []string{"r1", "r2"}},
 	} {

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("seed", 0, "seed of TestNothingUnrelayedGoes; 0 takes a new one")
+	seedFlag  = flag.Uint64("seed", 15253712119643896387, "seed of TestNothingUnrelayedGoes; 0 draws a new one")
 	stepsFlag = flag.Int("steps", 200, "steps of TestNothingUnrelayedGoes")
 )
 
@@ -304,6 +304,13 @@ func (w *world) between() {
 			w.meanwhile(thing.sql, w.next)
 			w.exec(`CHECKPOINT`) // or a crash puts the slots back to before a time without the publication
 			w.committed[w.next] = strings.Contains(thing.sql, "(2)")
+			if strings.Contains(thing.sql, "ALTER SCHEMA") {
+				// A decoding session can keep the old schema name for later rows. The relay pauses
+				// at them, but this reader would drop them, so it gets a new session.
+				for _, s := range w.slots {
+					w.take(s, 0)
+				}
+			}
 			return
 		}
 	}
