@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	seedFlag   = flag.Uint64("seed", 0, "seed of the random test; 0 takes one from the clock")
+	seedFlag   = flag.Uint64("seed", 1, "seed of the random test; 0 uses the clock")
 	roundsFlag = flag.Int("rounds", 2, "rounds of the random test for each number of partitions")
 )
 
