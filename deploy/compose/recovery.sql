@@ -121,6 +121,12 @@ BEGIN
     END IF;
     DELETE FROM "public"."outbox_relay" WHERE name = 'outbox_relay' AND outbox = target;
     INSERT INTO "public"."outbox_relay" (name, outbox, done, mode) VALUES ('outbox_relay', target, start_after, start_mode);
+    -- If that slot may have been lost since the relay's last checkpoint, make the relay recover the whole table.
+    IF EXISTS (SELECT FROM "public"."outbox_relay" p WHERE name = 'outbox_relay' AND mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT EXISTS (
+        SELECT FROM pg_replication_slots WHERE slot_name = 'outbox_relay' AND wal_status <> 'lost' AND restart_lsn < greatest(p.slot_seen, p.filter_until)))
+    THEN
+        UPDATE "public"."outbox_relay" SET fresh = false, start_position = 0 WHERE name = 'outbox_relay' AND outbox = target;
+    END IF;
 END
 $setup$;
 
