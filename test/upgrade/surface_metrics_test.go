@@ -12,7 +12,7 @@ import (
 func TestReleasedMetrics(t *testing.T) {
 	t.Parallel()
 	printed := func(p programs) string {
-		return output(t, p.relay, nil, "-print-metrics") + output(t, p.pruner, nil, "-print-metrics")
+		return rawOutput(t, p.relay, nil, "-print-metrics") + rawOutput(t, p.pruner, nil, "-print-metrics")
 	}
 	checkSurface(t, "metrics",
 		func(version release.Version) []string {

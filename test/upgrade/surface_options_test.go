@@ -30,7 +30,13 @@ func TestReleasedOptions(t *testing.T) {
 // output runs a program with an invalid extra argument, so that it reports on its options and never connects.
 func output(t *testing.T, path string, env []string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), path, append(args, "-no-such-option")...)
+	return rawOutput(t, path, env, append(args, "-no-such-option")...)
+}
+
+// rawOutput returns what a program prints, whatever its exit code.
+func rawOutput(t *testing.T, path string, env []string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Env = append([]string{}, env...)
 	out, err := cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
