@@ -51,8 +51,11 @@ func (r *round) finish(ctx context.Context) {
 	}
 }
 
-// exactlyOnce reports whether duplicates are forbidden. Of the documented exceptions, only snapshots occur here.
-func (r *round) exactlyOnce() bool { return r.plan.transactional && r.plan.before == 0 }
+// exactlyOnce reports whether duplicates are forbidden. Two of the documented exceptions occur here:
+// snapshots, and a table that is replayed under a new name.
+func (r *round) exactlyOnce() bool {
+	return r.plan.transactional && r.plan.before == 0 && !r.listsRetired.Load()
+}
 
 func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }
 

@@ -226,6 +226,9 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 	}
 	if listRetired {
 		r.listsRetired.Store(true)
+		if err := r.exec(ctx, `ALTER PUBLICATION outbox_relay SET TABLE outbox, `+retired); err != nil {
+			return err
+		}
 	}
 	for _, one := range r.relays() {
 		if one.current().Running() && !listRetired {
