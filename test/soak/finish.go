@@ -52,9 +52,10 @@ func (r *round) finish(ctx context.Context) {
 }
 
 // exactlyOnce reports whether duplicates are forbidden. Two of the documented exceptions occur here:
-// snapshots, and a table that is replayed under a new name.
+// snapshots, and a replaced table whose progress row the operator had to set up.
 func (r *round) exactlyOnce() bool {
-	return r.plan.transactional && r.plan.before == 0 && !r.listsRetired.Load()
+	replaced := r.interventions > 0 && r.plan.has(func(k *kind) bool { return k.replaces })
+	return r.plan.transactional && r.plan.before == 0 && !replaced
 }
 
 func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }

@@ -21,6 +21,7 @@ type kind struct {
 	action    bool     // done by an administrator or an application; the round has a deployment
 	halts     bool     // the relays may stop and ask for an operator
 	reorders  bool     // positions no longer follow the commit order, so polling does not keep it
+	replaces  bool     // another table becomes the outbox
 	losesSlot bool     // needs -slot.recover
 	layouts   []layout // the tables that it applies to; nil means all
 

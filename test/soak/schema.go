@@ -12,9 +12,9 @@ func schemaKinds() []*kind {
 		{name: "columns-changed", uses: table, weight: 4, gentle: true, do: changeColumns},
 		{name: "table-rewritten", uses: table, weight: 4, gentle: true, do: rewriteTable},
 		{name: "position-widened", uses: table, weight: 3, gentle: true, layouts: []layout{serialTable}, do: widenPosition},
-		{name: "table-swapped", uses: table, weight: 3, halts: true, layouts: identity, do: swapDrainedTable},
-		{name: "table-swapped-undrained", uses: table, weight: 2, halts: true, reorders: true, polls: true, layouts: identity, do: swapTable},
-		{name: "table-becomes-partition", uses: table, weight: 2, halts: true, layouts: []layout{serialTable}, do: attachToNewParent},
+		{name: "table-swapped", uses: table, weight: 3, halts: true, replaces: true, layouts: identity, do: swapDrainedTable},
+		{name: "table-swapped-undrained", uses: table, weight: 2, halts: true, replaces: true, reorders: true, polls: true, layouts: identity, do: swapTable},
+		{name: "table-becomes-partition", uses: table, weight: 2, halts: true, replaces: true, layouts: []layout{serialTable}, do: attachToNewParent},
 		{name: "partitions-rotated", uses: table, weight: 4, halts: true, layouts: partitioned, do: rotatePartitions},
 		{name: "partitions-added", uses: table, weight: 3, gentle: true, layouts: partitioned, do: addPartitions},
 	}
