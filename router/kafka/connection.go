@@ -60,12 +60,12 @@ func newConn(life context.Context, addr string) *conn {
 func (c *conn) Dial(network, addr string) (net.Conn, error) {
 	ctx, end := context.WithTimeout(c.life, dialTimeout)
 	defer end()
-	socket, err := new(net.Dialer).DialContext(ctx, network, addr)
+	tcp, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(c.life, func() { _ = socket.Close() }) // whoever uses it gets the error
-	socket, err = newSocket(socket.(*net.TCPConn))
+	context.AfterFunc(c.life, func() { _ = tcp.Close() }) // whoever uses it gets the error
+	socket, err := newSocket(tcp.(*net.TCPConn))
 	return c.zstd.watch(socket), err
 }
 
