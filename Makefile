@@ -34,14 +34,15 @@ tools: # Install what the tests need and this machine lacks
 	@bash .ci/setup
 
 # What all tests run with; make check has vetted them. Those with servers mostly wait, so more of them run at once than
-# there are processors, and the longest begin first.
+# there are processors, and the longest begin first. The suites need -count=1, because Go's test cache does not see
+# changes to the binaries that they build.
 TEST    := $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -parallel 6 $(ARGS)
 AT_ONCE  = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
 .PHONY: test
 test: tools ## Run all tests, the product's with the race detector, against real servers and the real Debezium
 	$(TEST) -p $(AT_ONCE) -race ./router/kafka $$($(GO) list ./... | grep -v /test/)
-	$(TEST) -p $(AT_ONCE) ./test/compat ./test/recovery ./test/e2e ./test/exactlyonce ./test/security ./test/pattern ./test/...
+	$(TEST) -p $(AT_ONCE) -count=1 ./test/compat ./test/recovery ./test/e2e ./test/exactlyonce ./test/security ./test/pattern ./test/...
 	cd test/deploy/lint && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
 
 .PHONY: docs
@@ -53,7 +54,7 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 
 .PHONY: compat
 compat: tools ## Compare with the real Debezium only, byte for byte
-	$(GO) test -p 1 -timeout $(TEST_TIMEOUT) ./test/golden ./test/compat/...
+	$(GO) test -p 1 -count=1 -timeout $(TEST_TIMEOUT) ./test/golden ./test/compat/...
 
 .PHONY: check
 check: lint ## Lint, check formatting, and type-check all code with go vet
