@@ -15,10 +15,14 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/inbox"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
+func TestMain(m *testing.M) {
+	need.SkipExamplesIfShort()
+	goleak.VerifyTestMain(pgtest.WithShared(m))
+}
 
 const (
 	event1 = "0199e1c5-0000-7000-8000-000000000001"

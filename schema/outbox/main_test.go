@@ -8,10 +8,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
+func TestMain(m *testing.M) {
+	need.SkipExamplesIfShort()
+	goleak.VerifyTestMain(pgtest.WithShared(m))
+}
 
 // writeFunc writes in a transaction of its own, which it commits unless then returns an error.
 type writeFunc func(ctx context.Context, table outbox.Table, then func() error, events ...outbox.Event) error

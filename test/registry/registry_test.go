@@ -18,6 +18,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
@@ -106,6 +107,7 @@ func (s *stand) decode(ctx context.Context, data []byte) (string, error) {
 }
 
 func TestRealRegistry(t *testing.T) {
+	need.FullSuite(t, "a schema registry")
 	s := newStand(t)
 
 	s.insert(t, "order", "k", `{"total": 12}`)

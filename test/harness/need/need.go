@@ -2,6 +2,7 @@
 package need
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"testing"
@@ -35,4 +36,19 @@ func Tool(t testing.TB, name string) string {
 		Missing(t, "%v; .ci/setup installs the tools that the tests need", err)
 	}
 	return path
+}
+
+// SkipExamplesIfShort is for a TestMain whose examples need a server. An example cannot skip itself.
+func SkipExamplesIfShort() {
+	flag.Parse()
+	if !testing.Short() {
+		return
+	}
+	pattern := "^Example"
+	if given := flag.Lookup("test.skip").Value.String(); given != "" {
+		pattern += "|" + given
+	}
+	if err := flag.Set("test.skip", pattern); err != nil {
+		panic(err)
+	}
 }
