@@ -63,7 +63,7 @@ func (l *lab) compare(ctx context.Context, t trial, run func(context.Context, co
 	return b, errors.Join(append(errs, context.Cause(ctx))...)
 }
 
-// warmUps returns the runs that precede a trial. The broker compiles anew for each kind of load, including transactions.
+// warmUps returns the runs that precede a trial. The broker JIT-compiles other code for each kind of load, including transactions.
 func (l *lab) warmUps(t trial) []contender {
 	if t.warmUps == 0 || t.rounds == 1 {
 		return nil

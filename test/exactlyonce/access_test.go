@@ -30,12 +30,12 @@ func (r *rig) allow(t *testing.T, acls *kadm.ACLBuilder) {
 	t.Helper()
 	admin := kadm.NewClient(kafkatest.NewClient(t, r.cluster))
 	acls.Allow("User:" + saslUser).AllowHosts().ResourcePatternType(kadm.ACLPatternLiteral)
-	results, err := admin.CreateACLs(wait.Context(t, patience), acls)
+	results, err := admin.CreateACLs(wait.Context(t, waitTimeout), acls)
 	must(t, err)
 	for _, result := range results {
 		must(t, result.Err)
 	}
-	wait.Until(t, patience, "the broker knows the ACLs", func(ctx context.Context) error {
+	wait.Until(t, waitTimeout, "the broker knows the ACLs", func(ctx context.Context) error {
 		known, err := admin.DescribeACLs(ctx, acls)
 		for _, result := range known {
 			if len(result.Described) == 0 {
@@ -124,7 +124,7 @@ func TestTopicWithoutWriteACL(t *testing.T) {
 				r.followACLAdvice(t, p.Stderr())
 			}
 			good, bad := r.goodAndBad(t)
-			must(t, r.consume(t, destination).WaitFor(wait.Context(t, patience), bad))
+			must(t, r.consume(t, destination).WaitFor(wait.Context(t, waitTimeout), bad))
 			if reconnects := metric(t, p, "reconnects_total"); reconnects != 0 {
 				t.Errorf("the relay reconnected %v times", reconnects)
 			}
@@ -138,7 +138,7 @@ func TestReceiptsTopicIsCreatedAndChecked(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})
 	r.start(t).Stop(t)
-	configs, err := kadm.NewClient(kafkatest.NewClient(t, r.cluster)).DescribeTopicConfigs(wait.Context(t, patience), r.receipts())
+	configs, err := kadm.NewClient(kafkatest.NewClient(t, r.cluster)).DescribeTopicConfigs(wait.Context(t, waitTimeout), r.receipts())
 	must(t, err)
 	want := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "1073741824", "segment.bytes": "67108864"}
 	for _, config := range configs[0].Configs {
@@ -155,7 +155,7 @@ func TestReceiptsTopicIsCreatedAndChecked(t *testing.T) {
 	r.launch(t, longTimeout).MustEnd(t, exitConfiguration, "transaction.max.timeout.ms")
 
 	compacted := r.name + "-compacted"
-	must(t, r.cluster.CreateTopic(wait.Context(t, patience), compacted+".receipts", 1, 1, map[string]string{"cleanup.policy": "compact"}))
+	must(t, r.cluster.CreateTopic(wait.Context(t, waitTimeout), compacted+".receipts", 1, 1, map[string]string{"cleanup.policy": "compact"}))
 	r.launch(t, "-check", "-transactional.id", compacted).MustEnd(t, exitConfiguration, "cleanup.policy=delete", "retention.ms=-1")
 	r.insert(t, 5)
 	r.launch(t, "-transactional.id", compacted, "-transaction.timeout.ms=3000", "-errors.tolerance=all", "-errors.deadletterqueue.topic.name", "dead."+r.name).

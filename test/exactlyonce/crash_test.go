@@ -144,7 +144,7 @@ func TestFrozenBeyondTransactionTimeout(t *testing.T) {
 	r.insert(t, 50)
 	held := commit.await(t)
 	p.Send(t, syscall.SIGSTOP)
-	must(t, r.consumer.ReadAll(wait.Context(t, patience))) // waits until the broker aborts
+	must(t, r.consumer.ReadAll(wait.Context(t, waitTimeout))) // waits until the broker aborts
 	if records, _ := r.consumer.Count(); records != 0 {
 		t.Fatalf("%d records of the aborted transaction are visible", records)
 	}
@@ -163,7 +163,7 @@ func TestHugeTransactionSurvivesKills(t *testing.T) {
 	r := newRig(t, setup{})
 	p := r.start(t)
 	commit := r.hold(kmsg.EndTxn, 0)
-	must(t, load.Backlog(wait.Context(t, patience), load.BacklogConfig{DSN: r.db.DSN, Rows: rows, RowsPerTxn: rows, AggregateTypes: []string{r.name}}))
+	must(t, load.Backlog(wait.Context(t, waitTimeout), load.BacklogConfig{DSN: r.db.DSN, Rows: rows, RowsPerTxn: rows, AggregateTypes: []string{r.name}}))
 	for round := range 3 {
 		held := commit.await(t)
 		p.Kill(t)
@@ -209,7 +209,7 @@ func TestModeSwitchesWithKills(t *testing.T) {
 func (r *rig) awaitMode(t *testing.T, mode string) {
 	t.Helper()
 	conn := r.db.Connect(t)
-	wait.Until(t, patience, "mode "+mode, func(ctx context.Context) error {
+	wait.Until(t, waitTimeout, "mode "+mode, func(ctx context.Context) error {
 		var recorded string
 		if err := conn.QueryRow(ctx, `SELECT mode FROM outbox_relay`).Scan(&recorded); err != nil || recorded == mode {
 			return err
@@ -253,7 +253,7 @@ func (r *rig) awaitCommits(t *testing.T, p *proctest.Relay) {
 func (r *rig) awaitFullReplication(t *testing.T) {
 	t.Helper()
 	client := kafkatest.NewClient(t, r.cluster)
-	wait.Until(t, patience, "all replicas are in sync", func(ctx context.Context) error {
+	wait.Until(t, waitTimeout, "all replicas are in sync", func(ctx context.Context) error {
 		meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 		if err != nil {
 			return err

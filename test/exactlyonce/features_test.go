@@ -32,7 +32,7 @@ func (r *rig) oversizedSQL() string { return r.badEventSQL("'"+r.name+"'", "repe
 
 func (r *rig) limitRecordSize(t *testing.T) {
 	t.Helper()
-	must(t, r.cluster.SetTopicConfig(wait.Context(t, patience), r.topic(), "max.message.bytes", "20000"))
+	must(t, r.cluster.SetTopicConfig(wait.Context(t, waitTimeout), r.topic(), "max.message.bytes", "20000"))
 }
 
 // goodAndBad separates the committed events.
@@ -66,14 +66,14 @@ func TestDeadLettersAreWrittenOnce(t *testing.T) {
 			p = r.start(t)
 			r.insert(t, 1)
 			good, _ := r.goodAndBad(t)
-			must(t, r.consumer.WaitFor(wait.Context(t, patience), good))
+			must(t, r.consumer.WaitFor(wait.Context(t, waitTimeout), good))
 			p.AwaitUnacked(t, 0)
 		}
 		p.Stop(t)
 		good, bad := r.goodAndBad(t)
 		must(t, r.judge(t, good).ExactlyOnce())
 		dead := r.consume(t, deadTopic)
-		must(t, dead.ReadAll(wait.Context(t, patience)))
+		must(t, dead.ReadAll(wait.Context(t, waitTimeout)))
 		if records, ids := dead.Count(); records != len(bad) || ids != len(bad) {
 			t.Errorf("%d dead letters with %d ids, want %d", records, ids, len(bad))
 		}
@@ -100,7 +100,7 @@ func TestRejectedRecordStopsRelayWithoutDuplicates(t *testing.T) {
 			t.Fatal("the error does not say how to skip the event")
 		}
 		p := r.start(t, "-skip.lsn", advice[1])
-		must(t, r.consumer.WaitFor(wait.Context(t, patience), good))
+		must(t, r.consumer.WaitFor(wait.Context(t, waitTimeout), good))
 		p.Stop(t)
 		must(t, r.judge(t, good).ExactlyOnce())
 	})
@@ -117,7 +117,7 @@ func TestMissingTopicPausesAllTopicsWithoutOpenTransaction(t *testing.T) {
 
 	r.createTopic(t, load.Topic(lateType))
 	good, late := r.goodAndBad(t)
-	must(t, r.consume(t, load.Topic(lateType)).WaitFor(wait.Context(t, patience), late))
+	must(t, r.consume(t, load.Topic(lateType)).WaitFor(wait.Context(t, waitTimeout), late))
 	if aborts := metric(t, p, abortsMetric); aborts != 0 {
 		t.Errorf("%v transactions were aborted", aborts)
 	}
@@ -139,7 +139,7 @@ func TestDatabaseTransactionsCommitWhole(t *testing.T) {
 	const rowsPerTransaction, transactions = 700, 6
 	r := newRig(t, setup{})
 	r.start(t).Stop(t)
-	must(t, load.Backlog(wait.Context(t, patience), load.BacklogConfig{
+	must(t, load.Backlog(wait.Context(t, waitTimeout), load.BacklogConfig{
 		DSN: r.db.DSN, Rows: rowsPerTransaction * transactions, RowsPerTxn: rowsPerTransaction, AggregateTypes: []string{r.name},
 	}))
 	next := r.hold(kmsg.EndTxn, 0)
@@ -148,8 +148,8 @@ func TestDatabaseTransactionsCommitWhole(t *testing.T) {
 		commit := next.await(t)
 		following := r.hold(kmsg.AddPartitionsToTxn, 0)
 		commit.resume(t)
-		must(t, r.consumer.WaitIDs(wait.Context(t, patience), visible+1))
-		must(t, r.consumer.ReadAll(wait.Context(t, patience)))
+		must(t, r.consumer.WaitIDs(wait.Context(t, waitTimeout), visible+1))
+		must(t, r.consumer.ReadAll(wait.Context(t, waitTimeout)))
 		if visible, _ = r.consumer.Count(); visible%rowsPerTransaction != 0 {
 			t.Fatalf("%d events are visible, which splits a transaction of %d", visible, rowsPerTransaction)
 		}
@@ -213,7 +213,7 @@ func TestSnapshotHeartbeatsResendAndCheckDoNotFence(t *testing.T) {
 			r.launch(t, "-resend", "aggregateid = 'key0'", "-resend.confirm", "-resend.topic.prefix", "resent.").MustEnd(t, 0)
 			r.launch(t, "-check").MustEnd(t, 0, "may use transactional id", r.receipts())
 			standby := r.launch(t).Listening(t)
-			standby.AwaitRed(t, patience)
+			standby.AwaitRed(t, waitTimeout)
 			standby.Stop(t)
 
 			r.insert(t, 5)

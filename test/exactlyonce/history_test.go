@@ -20,7 +20,7 @@ import (
 // backUp returns a running copy of the rig's server, with its slots.
 func (r *rig) backUp(t *testing.T, config pgserver.Config) *pgserver.Server {
 	t.Helper()
-	ctx := wait.Context(t, patience)
+	ctx := wait.Context(t, waitTimeout)
 	must(t, r.server.Stop(ctx, pgserver.Fast))
 	backup, err := r.server.Copy(ctx, config, true)
 	must(t, err)
@@ -32,7 +32,7 @@ func (r *rig) backUp(t *testing.T, config pgserver.Config) *pgserver.Server {
 // restore replaces the server's data with the backup's. Everything must have been delivered.
 func (r *rig) restore(t *testing.T, backup *pgserver.Server) {
 	t.Helper()
-	ctx, before := wait.Context(t, patience), r.committed(t)
+	ctx, before := wait.Context(t, waitTimeout), r.committed(t)
 	must(t, errors.Join(r.server.Stop(ctx, pgserver.Fast), backup.Stop(ctx, pgserver.Fast)))
 	must(t, r.server.Exchange(backup))
 	must(t, r.server.Start(ctx))
@@ -43,7 +43,7 @@ func (r *rig) restore(t *testing.T, backup *pgserver.Server) {
 func (r *rig) dropSlot(t *testing.T) {
 	t.Helper()
 	conn := r.db.Connect(t)
-	wait.Until(t, patience, "the slot is dropped", func(ctx context.Context) error {
+	wait.Until(t, waitTimeout, "the slot is dropped", func(ctx context.Context) error {
 		_, err := conn.Exec(ctx, `SELECT pg_drop_replication_slot($1)`, r.name)
 		return err
 	})
@@ -56,14 +56,14 @@ func TestPostgresCrashesAndSlotIsRecreated(t *testing.T) {
 	stopWriting := r.write(t)
 	for range 2 {
 		r.awaitFlow(t)
-		must(t, r.server.Restart(wait.Context(t, patience), pgserver.Immediate))
+		must(t, r.server.Restart(wait.Context(t, waitTimeout), pgserver.Immediate))
 	}
 
 	// A crash sets the slot back, and only a relay that keeps running remembers its position.
 	held := r.hold(kmsg.EndTxn, 5).await(t)
 	p.Kill(t)
 	held.deliver(t)
-	must(t, r.server.Restart(wait.Context(t, patience), pgserver.Immediate))
+	must(t, r.server.Restart(wait.Context(t, waitTimeout), pgserver.Immediate))
 	p = r.start(t)
 	r.awaitFlow(t)
 	stopWriting()
@@ -91,7 +91,7 @@ func TestOlderCopyReplacesDatabase(t *testing.T) {
 			}
 			backup := r.backUp(t, config)
 			if promote {
-				must(t, backup.Exec(wait.Context(t, patience), `SELECT pg_promote()`))
+				must(t, backup.Exec(wait.Context(t, waitTimeout), `SELECT pg_promote()`))
 			}
 			r.insert(t, 500)
 			p := r.start(t)
@@ -141,7 +141,7 @@ func TestStagingCloneWithSameID(t *testing.T) {
 	stagingTopic := "staging." + r.name
 	r.createTopic(t, stagingTopic)
 	staging := r.start(t, "-database.url", clone.DSN(r.db.Name), "-route.topic.replacement", stagingTopic)
-	must(t, r.consume(t, stagingTopic).WaitIDs(wait.Context(t, patience), 100))
+	must(t, r.consume(t, stagingTopic).WaitIDs(wait.Context(t, waitTimeout), 100))
 	staging.Stop(t)
 
 	r.requireExactlyOnce(t, r.start(t))
@@ -197,7 +197,7 @@ func TestDuplicatesWithoutMatchingReceipts(t *testing.T) {
 			return []string{"-table.fields.additional.placement", "type:header"}
 		},
 		"receipts deleted": func(t *testing.T, r *rig) []string {
-			must(t, r.cluster.DeleteTopic(wait.Context(t, patience), r.receipts()))
+			must(t, r.cluster.DeleteTopic(wait.Context(t, waitTimeout), r.receipts()))
 			return nil
 		},
 	} {
@@ -237,7 +237,7 @@ func TestReceiptsTopicDeletedWhileRunning(t *testing.T) {
 	r.insert(t, 10)
 	r.awaitDelivery(t)
 	r.db.AwaitConfirmed(t, r.name, p.Done())
-	must(t, r.cluster.DeleteTopic(wait.Context(t, patience), r.receipts()))
+	must(t, r.cluster.DeleteTopic(wait.Context(t, waitTimeout), r.receipts()))
 	r.insert(t, 10)
 	r.awaitDelivery(t)
 	p.AwaitUnacked(t, 0)

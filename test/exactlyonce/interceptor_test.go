@@ -133,7 +133,7 @@ func (i *interceptor) hold(clientID string, key kmsg.Key, skip int) *trap {
 
 func (tr *trap) await(t *testing.T) *heldRequest {
 	t.Helper()
-	ctx := wait.Context(t, patience)
+	ctx := wait.Context(t, waitTimeout)
 	select {
 	case held := <-tr.caught:
 		return held
@@ -159,7 +159,7 @@ func (h *heldRequest) deliver(t *testing.T) {
 	server, err := net.Dial("tcp", h.upstream)
 	must(t, err)
 	defer closeQuietly(server)
-	defer context.AfterFunc(wait.Context(t, patience), func() { closeQuietly(server) })()
+	defer context.AfterFunc(wait.Context(t, waitTimeout), func() { closeQuietly(server) })()
 	_, err = server.Write(h.frame)
 	must(t, err)
 	_, err = readFrame(server)

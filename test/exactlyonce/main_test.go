@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	patience = proctest.Patience
+	waitTimeout = proctest.Patience
 
 	exitConfiguration = 2
 	exitIntervention  = 3

@@ -86,7 +86,7 @@ func newRig(t *testing.T, s setup) *rig {
 		bootstrap = r.cluster.Bootstrap()
 	}
 	r.db = pgtest.CreateDB(t, r.server)
-	must(t, load.CreateTable(wait.Context(t, patience), r.db.DSN))
+	must(t, load.CreateTable(wait.Context(t, waitTimeout), r.db.DSN))
 	r.args = []string{"-database.url", r.db.DSN, "-slot.name", r.name, "-bootstrap.servers", bootstrap,
 		"-client.id", r.name, "-transactional.id", r.name, "-lease.duration=2s"}
 	if r.mode == polling {
@@ -103,13 +103,13 @@ func (r *rig) receipts() string { return r.name + ".receipts" }
 
 func (r *rig) applyDDL(t *testing.T, args ...string) {
 	t.Helper()
-	must(t, procs.SetUpPolling(wait.Context(t, patience), proctest.Build(t, procs.RelayPackage), r.db.DSN, r.name, args...))
+	must(t, procs.SetUpPolling(wait.Context(t, waitTimeout), proctest.Build(t, procs.RelayPackage), r.db.DSN, r.name, args...))
 }
 
 func (r *rig) createTopic(t *testing.T, name string) {
 	t.Helper()
 	const partitions = 3
-	must(t, r.cluster.CreateTopic(wait.Context(t, patience), name, partitions, int16(len(r.cluster.Addrs())), nil))
+	must(t, r.cluster.CreateTopic(wait.Context(t, waitTimeout), name, partitions, int16(len(r.cluster.Addrs())), nil))
 }
 
 func (r *rig) consume(t *testing.T, topic string) *judge.Consumer {
@@ -172,19 +172,19 @@ func (r *rig) awaitFlow(t *testing.T) {
 	t.Helper()
 	const more = 30
 	_, seen := r.consumer.Count()
-	must(t, r.consumer.WaitIDs(wait.Context(t, patience), seen+more))
+	must(t, r.consumer.WaitIDs(wait.Context(t, waitTimeout), seen+more))
 }
 
 func (r *rig) committed(t *testing.T) []judge.Committed {
 	t.Helper()
-	rows, err := load.ReadTable(wait.Context(t, patience), r.db.DSN)
+	rows, err := load.ReadTable(wait.Context(t, waitTimeout), r.db.DSN)
 	must(t, err)
 	return append(rows, r.abandoned...)
 }
 
 func (r *rig) awaitDelivery(t *testing.T) {
 	t.Helper()
-	must(t, r.consumer.WaitFor(wait.Context(t, patience), r.committed(t)))
+	must(t, r.consumer.WaitFor(wait.Context(t, waitTimeout), r.committed(t)))
 }
 
 // crashAfterCommit inserts events, and kills the relay when Kafka has committed them and before it knows.
@@ -208,7 +208,7 @@ func (r *rig) finish(t *testing.T, p *proctest.Relay) judge.Report {
 
 func (r *rig) judge(t *testing.T, rows []judge.Committed) judge.Report {
 	t.Helper()
-	must(t, r.consumer.ReadAll(wait.Context(t, patience)))
+	must(t, r.consumer.ReadAll(wait.Context(t, waitTimeout)))
 	report := judge.Judge(rows, r.consumer.Records())
 	t.Log(report)
 	return report
@@ -222,7 +222,7 @@ func (r *rig) requireExactlyOnce(t *testing.T, p *proctest.Relay) {
 // awaitMetric waits until a series of the relay has at least the given value.
 func awaitMetric(t *testing.T, p *proctest.Relay, name string, atLeast float64) {
 	t.Helper()
-	wait.Until(t, patience, name, func(context.Context) error {
+	wait.Until(t, waitTimeout, name, func(context.Context) error {
 		if value := metric(t, p, name); value < atLeast {
 			return fmt.Errorf("it is %v, want at least %v", value, atLeast)
 		}
@@ -244,6 +244,6 @@ func metric(t *testing.T, p *proctest.Relay, name string) (sum float64) {
 
 func awaitLog(t *testing.T, p *proctest.Relay, text string) {
 	t.Helper()
-	_, err := p.WaitLog(wait.Context(t, patience), 0, procs.Contains(text))
+	_, err := p.WaitLog(wait.Context(t, waitTimeout), 0, procs.Contains(text))
 	must(t, err)
 }
