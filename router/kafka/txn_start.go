@@ -16,17 +16,23 @@ import (
 // receiptsPartition is the only partition in use, so that receipts have one order.
 const receiptsPartition = 0
 
-// receiptsDetail limits the receipts by size and not by age, so that downtime expires none.
+// receiptsSettings limit the receipts by size and not by age, so that downtime expires none.
+var receiptsSettings = []struct{ name, value string }{
+	{"cleanup.policy", "delete"},
+	{"retention.ms", "-1"},
+	{"retention.bytes", fmt.Sprint(1 << 30)},
+	{"segment.bytes", fmt.Sprint(64 << 20)},
+}
+
 func receiptsDetail(cfg *Config) *sarama.TopicDetail {
+	entries := map[string]*string{}
+	for _, setting := range receiptsSettings {
+		entries[setting.name] = new(setting.value)
+	}
 	return &sarama.TopicDetail{
 		NumPartitions:     1,
 		ReplicationFactor: int16(cfg.TopicCreation.ReplicationFactor),
-		ConfigEntries: map[string]*string{
-			"cleanup.policy":  new("delete"),
-			"retention.ms":    new("-1"),
-			"retention.bytes": new(fmt.Sprint(1 << 30)),
-			"segment.bytes":   new(fmt.Sprint(64 << 20)),
-		},
+		ConfigEntries:     entries,
 	}
 }
 
@@ -135,8 +141,11 @@ func (made creation) receiptsError(topic string) error {
 }
 
 func createReceiptsCommand(topic string) string {
-	return "kafka-topics.sh --bootstrap-server BROKER --create --topic " + topic + " --partitions 1 --config cleanup.policy=delete --config retention.ms=-1 " +
-		"--config retention.bytes=1073741824 --config segment.bytes=67108864"
+	command := "kafka-topics.sh --bootstrap-server BROKER --create --topic " + topic + " --partitions 1"
+	for _, setting := range receiptsSettings {
+		command += " --config " + setting.name + "=" + setting.value
+	}
+	return command
 }
 
 func (t *transactor) findCoordinator() error {
