@@ -92,7 +92,8 @@ const (
 	ownSQL = `UPDATE $progress SET owner = $2, version = version + 1, lease_until = clock_timestamp(), fresh = fresh AND name = $1::text,
 		filter_until = CASE WHEN filter_until <= pg_current_wal_insert_lsn() THEN filter_until END`
 	ownedRowsSQL = ` WHERE name IN ($1::text, $3) AND mode = 'replication' AND ($4 OR owner IS NULL)
-		AND EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $1::text AND active_pid = $5)`
+		AND EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $1::text
+			AND (active_pid = $5 OR NOT active AND confirmed_flush_lsn <= $6::text::pg_lsn))`
 
 	keepCheckpointSQL = `, checkpoint_at = CASE WHEN start_position IS NOT NULL AND NOT fresh THEN coalesce(checkpoint_at, now()) END`
 	// The key recover makes the next start without options turn recovery on again.
@@ -100,11 +101,12 @@ const (
 		state = CASE WHEN checkpoint_at IS NULL THEN state ELSE coalesce(state, '{}') || '{"recover": true}' END - 'acked_above'`
 )
 
-// own acquires all rows, or those without an owner, if this session's stream still holds the slot.
+// own acquires all rows, or those without an owner, unless another stream holds the slot or has moved it.
+// The slot may be free: the server releases it on an error, which this stream has yet to read.
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
-	sql := ownSQL
+	sql, limit := ownSQL, max(s.limit, s.stream.Start.Confirmed).String()
 	if s.migrated {
-		sql += `, slot_seen = ` + replication.Literal(max(s.limit, s.stream.Start.Confirmed).String())
+		sql += `, slot_seen = ` + replication.Literal(limit)
 		if s.cfg.Recover {
 			sql += keepCheckpointSQL
 		} else {
@@ -112,7 +114,8 @@ func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 		}
 	}
 	err = s.transact(ctx, func(ctx context.Context) error {
-		tag, err := s.conn.Exec(ctx, s.cfg.Fill(sql+ownedRowsSQL), s.cfg.Name, s.cfg.Owner, continuity.RowName(s.cfg.Name), all, s.stream.Slot.ActivePID)
+		tag, err := s.conn.Exec(ctx, s.cfg.Fill(sql+ownedRowsSQL),
+			s.cfg.Name, s.cfg.Owner, continuity.RowName(s.cfg.Name), all, s.stream.Slot.ActivePID, limit)
 		if err != nil {
 			return fmt.Errorf("update %s: %w", s.cfg.Progress, err)
 		}
