@@ -252,7 +252,7 @@ func waitsForStandby(message string) bool {
 // overHole is the way out for rows that the slot can never bring.
 func overHole(slot string) string {
 	return fmt.Sprintf("If -publication.name was changed, restore the previous value, and nothing is lost. "+
-		"Otherwise, drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nthen resend the table's rows by starting once with:\n\t-snapshot.mode when_needed", Literal(slot))
+		"Otherwise, drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nUnless slot recovery is on, then resend the table's rows by starting once with:\n\t-snapshot.mode when_needed", Literal(slot))
 }
 
 // tick sends a status if the position moved or the interval has passed, watches

@@ -183,6 +183,35 @@ func (c *config) notMigrated() error {
 // still wait in the slot, and for one that streaming without -slot.recover has left behind.
 func hasCheckpoint(row *progress.Row) bool { return !row.Fresh && row.Start != nil }
 
+// RecoverUndecodable starts a recovery after the stream has ended at WAL that its slot cannot decode.
+// It returns a *RecoveryStarted, after which the caller must drop the slot, or nil if some table has no
+// checkpoint to recover from.
+func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) error {
+	if !s.cfg.Recover || s.setupErr != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+	defer cancel()
+	if err := s.Flush(ctx, acked, false); err != nil {
+		return err
+	}
+	return s.recoverUnstreamed(ctx)
+}
+
+// recoverUnstreamed is startRecovery for a session that has claimed the progress rows.
+func (s *Session) recoverUnstreamed(ctx context.Context) error {
+	rows, err := s.load(ctx)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if s.tables[row.OID] != nil && row.Owner != s.cfg.Owner {
+			return tracking.ErrLeaseLost
+		}
+	}
+	return s.startRecovery(ctx, rows, RowsNotStreamed)
+}
+
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
 func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause RecoveryCause) error {
 	switched, err := s.cfg.switchToPolling(ctx, s.conn, rows, cause)

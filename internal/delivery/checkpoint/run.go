@@ -157,17 +157,8 @@ func (r *runner) checkStream(ctx context.Context, acked pglogrepl.LSN) error {
 	if err := r.write(ctx, acked, false); err != nil { // the recovery starts from the stored cursors
 		return err
 	}
-	rows, err := r.load(ctx)
-	if err != nil {
-		return err
-	}
-	for _, row := range rows {
-		if r.tables[row.OID] != nil && row.Owner != r.cfg.Owner {
-			return tracking.ErrLeaseLost
-		}
-	}
 	r.cfg.Log.Warn().Stringer("table", missing.numbered.Name).Int64("position", missing.suspect.position).Msg("the stream did not carry a committed row")
-	return r.startRecovery(ctx, rows, RowsNotStreamed)
+	return r.recoverUnstreamed(ctx)
 }
 
 // report logs when a problem starts or ends.

@@ -42,6 +42,34 @@ func (s *stream) checkpoint(ctx context.Context) error {
 	return err
 }
 
+// reasonUndecodable is that of a stream that has reached rows from a time without its publication.
+const reasonUndecodable = "publication_missing"
+
+// replaceIfUndecodable starts a recovery and drops the slot, if no stream can get past the error.
+// Where a recovery is impossible it returns that error, so the earlier events are still delivered.
+func (s *stream) replaceIfUndecodable(ctx context.Context, streamErr error) error {
+	if s.progress == nil || replication.Reason(streamErr) != reasonUndecodable {
+		return streamErr
+	}
+	err := s.progress.RecoverUndecodable(ctx, s.confirmed())
+	if err == nil || replication.ClassOf(err) == replication.Human {
+		return streamErr
+	}
+	if !s.report.recoveryStarted(err) {
+		return err
+	}
+	s.consumer.Abort(err) // another relay may already be polling
+	s.Close()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), confirmTimeout)
+	defer cancel()
+	if dropErr := replication.DropSlot(ctx, s.settings.Replication.Config); dropErr != nil {
+		s.report.log.Warn().Err(dropErr).Msg("cannot drop the replication slot yet; the next stream will start another recovery")
+	} else {
+		s.report.log.Warn().Msg("dropped the replication slot, which cannot decode rows that were written while the publication did not exist")
+	}
+	return err
+}
+
 // retryIfRecoverable makes a stream's permanent error transient if the slot may have
 // been lost under it. The next session then recovers, or fails for good.
 func (s *stream) retryIfRecoverable(ctx context.Context, err error) error {

@@ -119,15 +119,17 @@ func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
 	s.report.board.attach(s, c)
 	reading, endReading := context.WithCancelCause(stop)
 	defer endReading(nil)
+	stopTask := func() {}
 	if task := s.sideTask(); task != nil {
-		defer background(reading, func(ctx context.Context) { endReading(task(ctx)) })()
+		stopTask = background(reading, func(ctx context.Context) { endReading(task(ctx)) })
 	}
 	c.Started(s.logFields)
 	err := s.Stream.Run(ctx, reading, c.Handler)
 	if stop.Err() == nil {
 		s.endedBy = context.Cause(reading)
 	}
-	return s.retryIfRecoverable(ctx, err)
+	stopTask()
+	return s.retryIfRecoverable(ctx, s.replaceIfUndecodable(ctx, err))
 }
 
 // sideTask returns the work that runs beside the stream, or nil. Its result ends reading.
