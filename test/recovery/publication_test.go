@@ -5,6 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 const (
@@ -17,11 +18,13 @@ const (
 func TestPublicationDroppedAndRecreated(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
 		r := setUp(t, deployment.Config{Server: server, FakeKafka: true})
+		r.Exec(`ALTER ROLE outbox_relay SUPERUSER`) // it could create the publication, but must leave that to the migration
 		r.beginWithPruner()
 		r.survive("rows_not_streamed", func() {
 			r.Exec(dropPublicationSQL)
 			r.AwaitWrites()
 			r.AwaitDelivery() // by polling
+			r.awaitLog(0, `no longer exists; run:`)
 			r.Exec(createPublicationSQL)
 		})
 
@@ -29,15 +32,31 @@ func TestPublicationDroppedAndRecreated(t *testing.T) {
 		r.Exec(dropPublicationSQL)
 		r.AwaitWrites()
 		r.Exec(createPublicationSQL)
-		recreated := deployment.Query[string](r.Deployment, `SELECT pg_current_wal_lsn()::text`)
-		r.restart()
-		r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn > $1::text::pg_lsn)`, recreated)
-		r.AwaitWrites()
-		r.awaitCheckpoint()
-		r.relay.AwaitReady(t)
-		r.RequireDelivered()
-		r.requireNewestLast()
+		r.restartAndRecover()
 	})
+}
+
+// restartAndRecover requires a new relay to send what the stream lacks, in order, and to stream again.
+func (r *rig) restartAndRecover() {
+	r.t.Helper()
+	r.restart()
+	r.awaitLog(0, "slot recovery complete")
+	r.AwaitWrites()
+	r.awaitCheckpoint()
+	r.relay.AwaitReady(r.t)
+	r.RequireDelivered()
+	r.requireNewestLast()
+}
+
+// The slot keeps these rows without their payload, so the stream must not replay them after the recovery.
+func TestRequiredColumnIsUnpublishedForAWhile(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{Server: pgserver.Config{Major: pgtest.MajorSince(t, 15)}, FakeKafka: true})
+	r.Exec(`ALTER PUBLICATION outbox_relay SET TABLE outbox (id, aggregatetype, aggregateid, type, position)`)
+	r.relay.MustEnd(t, exitConfig, "payload")
+	r.awaitIdleSlot()
+	r.Exec(`ALTER PUBLICATION outbox_relay SET TABLE outbox`)
+	r.restartAndRecover()
 }
 
 // The server ends the stream, and frees the slot, before the relay has acquired its progress row.

@@ -184,8 +184,7 @@ func (c *config) notMigrated() error {
 func hasCheckpoint(row *progress.Row) bool { return !row.Fresh && row.Start != nil }
 
 // RecoverUndecodable starts a recovery after the stream has ended at WAL that its slot cannot decode.
-// It returns a *RecoveryStarted, after which the caller must drop the slot, or nil if some table has no
-// checkpoint to recover from.
+// It returns a *RecoveryStarted, or nil if some table has no checkpoint to recover from.
 func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) error {
 	if !s.cfg.Recover || s.setupErr != nil {
 		return nil

@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // recoverSlot hands the outbox to polling. The state machine then returns to
@@ -45,9 +41,9 @@ func (s *stream) checkpoint(ctx context.Context) error {
 // reasonUndecodable is that of a stream that has reached rows from a time without its publication.
 const reasonUndecodable = "publication_missing"
 
-// replaceIfUndecodable starts a recovery and drops the slot, if no stream can get past the error.
-// Where a recovery is impossible it returns that error, so the earlier events are still delivered.
-func (s *stream) replaceIfUndecodable(ctx context.Context, streamErr error) error {
+// recoverIfUndecodable starts a recovery if no stream can get past an error. Where a recovery is
+// impossible it returns that error, so the earlier events are still delivered.
+func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) error {
 	if s.progress == nil || replication.Reason(streamErr) != reasonUndecodable {
 		return streamErr
 	}
@@ -55,17 +51,8 @@ func (s *stream) replaceIfUndecodable(ctx context.Context, streamErr error) erro
 	if err == nil || replication.ClassOf(err) == replication.Human {
 		return streamErr
 	}
-	if !s.report.recoveryStarted(err) {
-		return err
-	}
-	s.consumer.Abort(err) // another relay may already be polling
-	s.Close()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), confirmTimeout)
-	defer cancel()
-	if dropErr := replication.DropSlot(ctx, s.settings.Replication.Config); dropErr != nil {
-		s.report.log.Warn().Err(dropErr).Msg("cannot drop the replication slot yet; the next stream will start another recovery")
-	} else {
-		s.report.log.Warn().Msg("dropped the replication slot, which cannot decode rows that were written while the publication did not exist")
+	if s.report.recoveryStarted(err) {
+		s.consumer.Abort(err) // another relay may already be polling
 	}
 	return err
 }
@@ -139,40 +126,4 @@ func (s *stream) awaitProgressTable(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// requirePublished keeps a recovery polling while the stream would leave out one of its tables.
-// Meanwhile it advances the slot, whose events polling delivers, so that no WAL accumulates.
-func (s *Settings) requirePublished(ctx context.Context) error {
-	if !s.Recover {
-		return nil
-	}
-	var tables []uint32
-	err := s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, `SELECT ARRAY(SELECT outbox::oid FROM `+s.Polling.Progress.SQL()+` WHERE name = $1 AND mode = 'polling')`, s.Polling.Name).Scan(&tables)
-	})
-	if err != nil {
-		return err
-	}
-	config := s.AfterPolling()
-	facts, err := start.Look(ctx, config)
-	if err != nil {
-		return err
-	}
-	err = unpublished(&config, *facts, tables)
-	if err != nil && len(tables) > 0 && facts.Slot != nil && !facts.Slot.Active {
-		err = errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
-	}
-	return err
-}
-
-// unpublished returns why new rows of some of the given tables would not reach the slot, or nil.
-func unpublished(config *start.Config, facts start.Facts, tables []uint32) (err error) {
-	facts.Tables = slices.DeleteFunc(slices.Clone(facts.Tables), func(t start.Table) bool { return !slices.Contains(tables, t.OID) })
-	for _, problem := range start.Decide(config, &facts, &start.Memory{HadSlot: true}).Problems {
-		if reason := replication.Reason(problem.Err); reason == "publication_shape" || reason == "table_kind" {
-			err = errors.Join(err, problem.Err)
-		}
-	}
-	return err
 }

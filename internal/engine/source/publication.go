@@ -1,0 +1,59 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// requirePublished keeps a recovery polling while the stream would leave out rows or columns of its tables.
+//
+// If rows have bypassed the slot, it also advances the slot, whose events polling delivers. So no WAL
+// accumulates, and the next stream starts after the rows that it could not decode.
+func (s *Settings) requirePublished(ctx context.Context) error {
+	if !s.Recover {
+		return nil
+	}
+	config := s.AfterPolling()
+	facts, err := start.Look(ctx, config) // first, so that the tables are still polled after facts.End
+	if err != nil {
+		return err
+	}
+	var polled []uint32
+	var bypassed bool
+	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT array_agg(outbox::oid), coalesce(bool_or(state -> 'bypassed' = 'true'), false)
+			FROM `+s.Polling.Progress.SQL()+` WHERE name = $1 AND mode = 'polling'`, s.Polling.Name).Scan(&polled, &bypassed)
+	})
+	if err != nil {
+		return fmt.Errorf("look up the polled tables: %w", err)
+	}
+	err = unpublished(&config, *facts, polled)
+	needsSlot := func(t start.Table) bool { return t.Chosen && t.Published && !slices.Contains(polled, t.OID) }
+	if bypassed && facts.Slot != nil && !facts.Slot.Active && !slices.ContainsFunc(facts.Tables, needsSlot) {
+		err = errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
+	}
+	return err
+}
+
+// unpublished returns why new rows of some of the given tables would not reach the slot whole, or nil.
+func unpublished(config *start.Config, facts start.Facts, tables []uint32) (err error) {
+	if facts.Publication == nil && facts.Slot != nil { // a migration that has dropped it would fail to create it again
+		missing := &replication.Remedy{Err: fmt.Errorf("publication %q no longer exists", config.Publication), SQL: []string{start.PublicationSQL(config, &facts)}}
+		return replication.Configuration.Problem("no_publication", "%w", missing)
+	}
+	facts.Tables = slices.DeleteFunc(slices.Clone(facts.Tables), func(t start.Table) bool { return !slices.Contains(tables, t.OID) })
+	for _, problem := range start.Decide(config, &facts, &start.Memory{HadSlot: true}).Problems {
+		switch replication.Reason(problem.Err) {
+		case "publication_shape", "table_kind", "table_columns":
+			err = errors.Join(err, problem.Err)
+		}
+	}
+	return err
+}
