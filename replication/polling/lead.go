@@ -76,9 +76,18 @@ func (s *Source) write(ctx context.Context, outboxes ...*outbox) error {
 	return nil
 }
 
+// inFlightTimeout bounds how long a change to a table waits for the brokers before it ends the session.
+const inFlightTimeout = 3 * time.Second
+
 // storeAcknowledged keeps a change to one table from duplicating the latest events of all tables.
+// After a swap, such duplicates would follow the events of the new table.
 func (s *Source) storeAcknowledged(ctx context.Context, h replication.Handler) {
-	s.journal.settle(uint64(h.Confirmed()))
+	h.Flush()
+	for deadline := time.Now().Add(inFlightTimeout); s.tick(ctx, h) == nil && len(s.journal.entries) > 0; {
+		if time.Now().After(deadline) || tracking.Wait(ctx, ctx, tracking.GapEvery) != nil {
+			break
+		}
+	}
 	unwritten := slices.DeleteFunc(slices.Clone(s.outboxes), func(o *outbox) bool { return !o.unwritten })
 	if err := s.write(ctx, unwritten...); err != nil {
 		s.cfg.Log.Debug().Err(err).Msg("cannot store the final progress")

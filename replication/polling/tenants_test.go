@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 	"github.com/rs/zerolog"
 
@@ -63,6 +64,38 @@ func TestChangeToOneTableKeepsTheProgressOfTheOthers(t *testing.T) {
 	rows(r).want(t, "first")
 	db.Exec(t, `ALTER TABLE outbox_changed RENAME position TO moved; INSERT INTO outbox_changed VALUES ('second')`)
 	await(t, db, `SELECT done = 1 FROM outbox_relay WHERE outbox = 'outbox'::regclass`)
+}
+
+// slowBrokers acknowledges nothing until it is released, and then only after a few more checks.
+type slowBrokers struct {
+	*collector
+	released atomic.Bool
+	checks   atomic.Int32
+}
+
+func (b *slowBrokers) Confirmed() pglogrepl.LSN {
+	if !b.released.Load() || b.checks.Add(1) < 5 {
+		return 1
+	}
+	return b.collector.Confirmed()
+}
+
+func TestChangeToTableWaitsForEventsInFlight(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	cfg := config(t, db.DSN, "a")
+	cfg.Lease = time.Minute
+	brokers := &slowBrokers{collector: newCollector()}
+	r := run(t, cfg, newEvents(), brokers)
+	db.Exec(t, `INSERT INTO outbox VALUES ('first')`)
+	brokers.want(t, "first")
+	db.Exec(t, `ALTER TABLE outbox RENAME TO retired; INSERT INTO retired VALUES ('second')`)
+	brokers.released.Store(true)
+	r.awaitFailure(t)
+	var done int64
+	if err := db.Connect(t).QueryRow(t.Context(), `SELECT done FROM outbox_relay`).Scan(&done); err != nil || done != 1 {
+		t.Errorf("the stored position is %d (%v), want 1", done, err)
+	}
 }
 
 func TestIdleTablesAreNotRewrittenAndStillExcludeOthers(t *testing.T) {
