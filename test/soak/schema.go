@@ -42,26 +42,26 @@ func widenPosition(ctx context.Context, r *round, _ fault) error {
 const retired = "retired"
 
 // replaceTable puts a new outbox in the place of the old one. options end its CREATE TABLE.
-func (d *deployment) replaceTable(options string) []string {
+func replaceTable(options string) []string {
 	return []string{
 		`ALTER TABLE outbox RENAME TO retired`, `DROP TRIGGER ledger ON retired`,
 		`CREATE TABLE outbox (LIKE retired INCLUDING ALL) ` + options, createLedgerTrigger,
-		`ALTER PUBLICATION outbox_relay SET TABLE ` + d.tableList(),
+		alterPublicationSQL + `DROP TABLE retired`, alterPublicationSQL + `ADD TABLE outbox`,
 	}
 }
 
 func swapDrainedTable(ctx context.Context, r *round, _ fault) error {
-	return r.whenDrained(ctx, r.plan.deployment.replaceTable("")...)
+	return r.whenDrained(ctx, replaceTable("")...)
 }
 
 // swapTable leaves undelivered rows in the old table.
 func swapTable(ctx context.Context, r *round, _ fault) error {
-	return r.transaction(ctx, r.plan.deployment.replaceTable("")...)
+	return r.transaction(ctx, replaceTable("")...)
 }
 
 // attachToNewParent partitions a live table. The new parent takes over the sequence.
 func attachToNewParent(ctx context.Context, r *round, _ fault) error {
-	return r.whenDrained(ctx, append(r.plan.deployment.replaceTable(`PARTITION BY LIST (type)`),
+	return r.whenDrained(ctx, append(replaceTable(`PARTITION BY LIST (type)`),
 		`ALTER SEQUENCE `+sequence+` OWNED BY outbox.position`, `ALTER TABLE outbox ATTACH PARTITION retired DEFAULT`)...)
 }
 
