@@ -22,11 +22,17 @@ func bypassKinds() (kinds []*kind) {
 		{name: "row-filter", uses: publication, hidesRows: true, do: filterRows},
 		{name: "schema-unpublished", uses: publication, hidesRows: true, do: unpublishSchema},
 		{name: "publication-replaced", uses: publication, hidesRows: true, do: replacePublication},
+		{name: "publication-dropped", uses: publication, hidesRows: true, do: dropPublication},
+		{name: "payload-unpublished", uses: publication, hidesRows: true, do: unpublishPayload},
+		{name: "partitions-published", uses: publication, hidesRows: true, layouts: []layout{partitionedTable}, do: publishPartitions},
+		{name: "partition-attached-with-rows", uses: publication, hidesRows: true, layouts: []layout{partitionedTable}, do: attachFilledPartition},
 		{name: "table-unlogged", uses: publication, hidesRows: true, needsUUID: true, layouts: []layout{identityTable, serialTable}, do: writeUnlogged},
 		{name: "child-table-unpublished", uses: publication, hidesRows: true, layouts: []layout{serialTable}, do: writeToChild},
 	} {
 		k.weight, k.slot, k.losesSlot = 2, true, true
-		k.halts = k.hidesRows // a relay that starts meanwhile may reject the publication
+		if k.hidesRows {
+			k.do, k.halts = recordHiding(k.do), true // a relay that starts meanwhile may reject the publication
+		}
 		down := k
 		down.name, down.uses, down.do = k.name+"-while-down", slices.Concat(k.uses, relays), whileDown(k.do)
 		kinds = append(kinds, &k, &down)
@@ -144,6 +150,33 @@ func unpublishSchema(ctx context.Context, r *round, f fault) error {
 func replacePublication(ctx context.Context, r *round, f fault) error {
 	return r.steps(ctx, f, alterPublicationSQL+`RENAME TO original; CREATE PUBLICATION outbox_relay`,
 		`DROP PUBLICATION outbox_relay; ALTER PUBLICATION original RENAME TO outbox_relay`)
+}
+
+// dropPublication leaves WAL that the slot can never decode.
+func dropPublication(ctx context.Context, r *round, f fault) error {
+	return r.steps(ctx, f, `DROP PUBLICATION outbox_relay`, r.plan.deployment.createPublication())
+}
+
+func unpublishPayload(ctx context.Context, r *round, f fault) error {
+	if r.stand.postgres.Major() < rowFilterMajor {
+		return unpublishTable(ctx, r, f)
+	}
+	all := alterPublicationSQL + `SET TABLE ` + r.plan.deployment.tableList()
+	return r.steps(ctx, f, all+` (id, aggregatetype, aggregateid, type, position)`, all)
+}
+
+// publishPartitions streams rows under the names of their partitions for a while.
+func publishPartitions(ctx context.Context, r *round, f fault) error {
+	const viaRoot = alterPublicationSQL + `SET (publish_via_partition_root = `
+	return r.steps(ctx, f, viaRoot+`false)`, viaRoot+`true)`)
+}
+
+// attachFilledPartition loads a table with positions from the outbox's sequence, and attaches it later.
+func attachFilledPartition(ctx context.Context, r *round, f fault) error {
+	return r.steps(ctx, f,
+		`CREATE TABLE loaded (LIKE outbox INCLUDING DEFAULTS); ALTER TABLE loaded ALTER day SET DEFAULT -1; CREATE TRIGGER ledger AFTER INSERT ON loaded `+ledgerAction,
+		r.insertEventsSQL("loaded", "in an attached table"),
+		`ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (-1)`)
 }
 
 // writeUnlogged keeps rows out of the WAL, as a bulk load might.

@@ -247,9 +247,8 @@ func (r *round) judge(ctx context.Context) {
 	if r.plan.deployment != nil {
 		r.judgeDeployment(ctx)
 	}
-	if r.plan.has(func(k *kind) bool { return k.hidesRows }) {
-		// Later events were sent before anyone could know of the hidden ones. Each key must receive them again.
-		r.report.Inversions, r.repairs = nil, r.report.Repeats()-len(judge.NeedlessRepeats(rows, records))
+	if r.hiding != nil {
+		r.judgeHidden(ctx, rows, records)
 	}
 	if err := r.report.AtLeastOnce(); err != nil {
 		r.fail("%v", err)

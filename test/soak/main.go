@@ -29,7 +29,7 @@ import (
 )
 
 // ciSeeds are a short run with a wide range of faults. TestCISeeds says which they must draw.
-var ciSeeds = []uint64{9, 31, 40, 45, 57, 119, 133, 152, 449, 819, 888, 1309, 1455, 9800}
+var ciSeeds = []uint64{22, 31, 37, 40, 49, 57, 73, 119, 133, 350, 551, 888, 2307, 6016, 6481}
 
 func main() {
 	c := config{transactions: oddSeeds}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -91,6 +92,9 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 		if r.plan.mayHalt() && ready && state != nil && len(advice) == 0 {
 			advice = r.switchAdvice(ctx)
 		}
+		if r.plan.mayHalt() && !ready && len(advice) == 0 && !r.listsPartitions.Load() && r.logged(listPartitions) > 0 {
+			advice = []string{listPartitions}
+		}
 		// A relay stays ready after a change that only the other mode or the next start would reject.
 		if halted = exited || len(advice) > 0; halted {
 			return nil
@@ -151,6 +155,8 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 	return repairs, nil
 }
 
+var finalAdvice = regexp.MustCompile(`run:\n\t((?s)UPDATE .*)|drop the slot:\n\t(SELECT .*)`)
+
 // lastAdvice returns the statement in the final error of a relay that has exited, if there is one.
 func (r *round) lastAdvice() []string {
 	for _, one := range r.relays() {
@@ -158,9 +164,9 @@ func (r *round) lastAdvice() []string {
 			continue
 		}
 		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
-		if _, sql, found := strings.Cut(text, "run:\n\tUPDATE "); found {
+		if sql := finalAdvice.FindStringSubmatch(text); sql != nil {
 			r.note("exit: %s", text)
-			return []string{"UPDATE " + sql}
+			return []string{sql[1] + sql[2]}
 		}
 	}
 	return nil
@@ -188,13 +194,24 @@ func (r *round) switchAdvice(ctx context.Context) []string {
 	return nil
 }
 
+// listPartitions is the advice for rows that were published under the name of their partition.
+const listPartitions = "restart with both names"
+
 // intervene executes the advice and restarts the relays that have exited.
 func (r *round) intervene(ctx context.Context, advice []string) error {
+	if slices.Contains(advice, listPartitions) {
+		r.note("operator: %s", listPartitions)
+		r.listsPartitions.Store(true)
+		return r.restartRelays(ctx, true)
+	}
 	listRetired := false
 	for _, repair := range advice {
 		r.note("operator: %s", repair)
 		r.followed = append(r.followed, repair)
 		out, err := r.execute(ctx, repair)
+		for attempt := 1; err != nil && strings.Contains(out, "lock timeout") && attempt < maxInterventions; attempt++ {
+			out, err = r.execute(ctx, repair)
+		}
 		if err != nil {
 			return fmt.Errorf("execute the advice %s: %w\n%s", repair, err, out)
 		}
@@ -206,15 +223,20 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 			return err
 		}
 	}
+	return r.restartRelays(ctx, listRetired)
+}
+
+// restartRelays restarts the relays that have exited, or both if they have new options.
+func (r *round) restartRelays(ctx context.Context, newOptions bool) error {
 	for _, one := range r.relays() {
-		if one.current().Running() && !listRetired {
+		if one.current().Running() && !newOptions {
 			continue
 		}
 		code, err := one.stop(ctx)
 		if err != nil {
 			return err
 		}
-		if !r.awaitsOperator(code) && !listRetired {
+		if !r.awaitsOperator(code) && !newOptions {
 			return fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
 		}
 		// After a swap, no progress row shows that the relay has polled, so its first slot needs the option.

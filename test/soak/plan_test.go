@@ -65,7 +65,7 @@ func TestCISeeds(t *testing.T) {
 		"sequence-set-back", "sequence-raised", "truncate-restart", "id-ahead-same-transaction", "id-ahead-earlier-transaction",
 		"columns-changed", "table-swapped", "partitions-rotated", "role-settings", "slot-invalidated",
 		"relay-overtaken", "pg-restart-immediate", "kafka-lost-answers", "leader-moves",
-		"slot-advanced-while-down", "slot-replaced-by-advanced-copy", "schema-unpublished-while-down",
+		"slot-advanced-while-down", "slot-replaced-by-advanced-copy", "schema-unpublished-while-down", "publication-dropped",
 	} {
 		if !slices.Contains(drawn, name) {
 			t.Errorf("no seed draws %s", name)

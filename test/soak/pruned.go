@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
-	"github.com/outbox-relay/outbox-relay/test/harness/load"
 )
 
 // mustKeepUndelivered gives the pruner another pass, and then looks for the rows that Kafka lacks.
@@ -39,9 +38,8 @@ func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed)
 }
 
 // remainingIDs returns the ids in the outbox tables, and in the predecessor of public.outbox after a swap.
-func (r *round) remainingIDs(ctx context.Context) (map[string]bool, error) {
-	ids := map[string]bool{}
-	err := r.withConn(ctx, func(conn *pgx.Conn) error {
+func (r *round) remainingIDs(ctx context.Context) (ids map[string]bool, err error) {
+	err = r.withConn(ctx, func(conn *pgx.Conn) (err error) {
 		var swapped bool
 		if err := conn.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, retired).Scan(&swapped); err != nil {
 			return err
@@ -51,15 +49,7 @@ func (r *round) remainingIDs(ctx context.Context) (map[string]bool, error) {
 			tables = append(tables, retired)
 		}
 		const columns = `SELECT id::text, aggregatetype::text FROM `
-		found, err := conn.Query(ctx, columns+strings.Join(tables, ` UNION ALL `+columns))
-		if err != nil {
-			return err
-		}
-		var id, aggregateType string
-		_, err = pgx.ForEachRow(found, []any{&id, &aggregateType}, func() error {
-			ids[eventID(r.destination(load.Topic(aggregateType)), id)] = true
-			return nil
-		})
+		ids, err = r.queryEventIDs(ctx, conn, columns+strings.Join(tables, ` UNION ALL `+columns))
 		return err
 	})
 	return ids, err

@@ -29,17 +29,19 @@ type round struct {
 	pruner   *procs.Proc
 	consumer *judge.Consumer
 	past     []judge.Committed // the table before the volume was put back; nil if it never was
+	hiding   *hiding           // nil unless an action hid rows from the stream
 	report   judge.Report
 	stale    []string // keys that do not end on their newest event
 	repairs  int      // duplicates that follow an older event of their key
 
-	polls         atomic.Bool // the mode in which relays are started
-	listsRetired  atomic.Bool // they are also given the old table of a swap
-	createsSlot   atomic.Bool // and -slot.create
-	interventions int         // of the operator
-	followed      []string    // the advice that the operator has executed
-	recoveries    int         // of the slot, as logged
-	pruned        int         // rows that are no longer in the table at the end
+	polls           atomic.Bool // the mode in which relays are started
+	listsRetired    atomic.Bool // they are also given the old table of a swap
+	listsPartitions atomic.Bool // or the first partition of each table
+	createsSlot     atomic.Bool // and -slot.create
+	interventions   int         // of the operator
+	followed        []string    // the advice that the operator has executed
+	recoveries      int         // of the slot, as logged
+	pruned          int         // rows that are no longer in the table at the end
 
 	ignoreMemory bool
 	unconfirmed  atomic.Bool // a relay has ended with the code that announces repeats
@@ -177,6 +179,9 @@ func (r *round) launch(more ...string) (*procs.Proc, error) {
 		tables := d.tableList()
 		if r.listsRetired.Load() {
 			tables += ",public." + retired
+		}
+		if r.listsPartitions.Load() {
+			tables += `,.*\.day_0`
 		}
 		args = append(args, "-table.include.list", tables)
 	}

@@ -39,7 +39,7 @@ var createTable = map[layout]string{
 // The ledger has a copy of every committed event, because the pruner and the actions delete from the outbox.
 const (
 	ledger       = "ledger"
-	createLedger = `CREATE TABLE ledger (id text, ` + eventColumns + `);
+	createLedger = `CREATE TABLE ledger (id text, ` + eventColumns + `, began timestamptz DEFAULT now());
 		CREATE FUNCTION copy_to_ledger() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			INSERT INTO public.ledger SELECT id::text, aggregatetype, aggregateid, type, payload FROM added; RETURN NULL; END $$`
 	createLedgerTrigger = `CREATE TRIGGER ledger AFTER INSERT ON outbox ` + ledgerAction

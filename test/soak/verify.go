@@ -2,41 +2,53 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 )
 
-// exitMismatch is the exit code of -verify for events that are missing, different or stale.
-const exitMismatch = 3
+// audit is the result of -verify.
+type audit struct {
+	code   int
+	output string
+	Total  struct{ Missing, Different, Stale, Undecidable int }
+}
 
-// mustAgreeWithVerify runs -verify on the rows that are still in the tables. It must pass if the judge has found nothing,
-// and fail if the judge misses one of those rows. The pruner must have stopped.
+// mustAgreeWithVerify runs -verify on the rows that are still in the tables. It must fail if the judge misses one of
+// those rows, and otherwise find no more than the judge. The pruner must have stopped.
+//
+// The judge orders a key's events by their versions, and -verify by their positions. So a key is stale for
+// -verify, and not for the judge, if the two orders end differently.
 func (r *round) mustAgreeWithVerify(ctx context.Context, remaining func(judge.Committed) bool) {
-	code, output, err := r.verify(ctx)
-	switch {
-	case err != nil:
-		r.fail("run -verify: %v", err)
+	found, err := r.verify(ctx)
+	misnumbered, countErr := r.misnumberedKeys(ctx)
+	switch total := found.Total; {
+	case err != nil || countErr != nil:
+		r.fail("run -verify: %v", errors.Join(err, countErr))
 	case slices.ContainsFunc(r.report.Missing, remaining):
-		if code == 0 {
-			r.fail("-verify passed although events are missing:\n%s", output)
+		if found.code == 0 {
+			r.fail("-verify passed although events are missing:\n%s", found.output)
 		}
-	case len(r.report.Changed)+len(r.stale) > 0:
-		// -verify sees only the rows that remain, and only one matching record of each.
-	case code == exitMismatch && r.plan.has(func(k *kind) bool { return k.reorders }):
-		r.note("-verify takes the order from the positions, which this round has mixed up:\n%s", output)
-	case code != 0:
-		r.fail("-verify exited with code %d although the judge found nothing:\n%s", code, output)
+	case len(r.report.Changed) > 0:
+		// The round fails anyway, and -verify needs only one matching record of each row.
+	case total.Missing+total.Different+total.Undecidable > 0, total.Stale > len(r.stale)+misnumbered, (found.code == 0) != (total.Stale == 0):
+		r.fail("-verify exited with code %d, but the judge found only %d stale and %d misnumbered keys:\n%s", found.code, len(r.stale), misnumbered, found.output)
 	}
 }
 
 // verify connects as the superuser, because a relay that only streams needs no SELECT.
-func (r *round) verify(ctx context.Context) (code int, output string, err error) {
-	proc, err := r.launch("-verify", "true", "-verify.wait", "1s", "-database.url", r.stand.postgres.DSN(r.name))
+func (r *round) verify(ctx context.Context) (found audit, err error) {
+	proc, err := r.launch("-verify", "true", "-verify.wait", "1s", "-verify.format", "json", "-database.url", r.stand.postgres.DSN(r.name))
 	if err != nil {
-		return 0, "", err
+		return found, err
 	}
-	code, err = proc.Wait(ctx)
-	return code, proc.Stdout() + proc.Stderr(), errors.Join(err, proc.Close())
+	found.code, err = proc.Wait(ctx)
+	found.output = proc.Stdout() + proc.Stderr()
+	if parseErr := json.Unmarshal([]byte(proc.Stdout()), &found); parseErr != nil {
+		err = errors.Join(err, fmt.Errorf("exit code %d, and no report: %w\n%s", found.code, parseErr, found.output))
+	}
+	return found, errors.Join(err, proc.Close())
 }
