@@ -35,13 +35,13 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 }
 
 // replaced reports that another program has recreated, advanced or read the slot. A relay that
-// cannot store its limit confirms beyond it, and slot recovery makes its own decision.
+// cannot store its limit confirms beyond it, and slot recovery decides for itself once it has a checkpoint.
 func (j *judge) replaced() bool {
 	at, last := pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.memory.Position
-	if j.cfg.Recover || !j.record.Writable || j.History.SystemID == "" || j.sameServer(last) && at <= last.Confirmed {
+	if j.cfg.Recover && j.record.Checkpointed || !j.record.Writable || j.History.SystemID == "" || j.sameServer(last) && at <= last.Confirmed {
 		return false
 	}
-	if j.Slot.Active && j.Slot.ActivePID != j.Self || j.unfinishedSnapshot() || j.cfg.resends() {
+	if j.Slot.Active && j.Slot.ActivePID != j.Self || j.cfg.resends() {
 		return false
 	}
 	return j.record.Exceeded(at, continuity.HistoryOf(j.History))
@@ -59,7 +59,7 @@ func (c *Config) resends() bool {
 	return c.Snapshot == InitialOnly && c.CreateSlot && c.Selection.Where != ""
 }
 
-// forgetLimit accepts a slot that this process creates or takes a snapshot for.
+// forgetLimit accepts the slot that this process is about to create.
 func (s *Session) forgetLimit(ctx context.Context) error {
 	if !s.Facts.record.Writable || s.Facts.record.Limit == 0 {
 		return nil
@@ -100,15 +100,29 @@ func (s *Session) recordSnapshot(ctx context.Context, f *Facts) error {
 	switch p := f.Publication; {
 	case f.record.Writable:
 		f.record.SnapshotUnfinished = true
-		if err := s.cfg.continuity().BeginSnapshot(ctx, s.sql); err != nil || !s.cfg.resends() {
+		if err := s.cfg.continuity().BeginSnapshot(ctx, s.sql); err != nil {
 			return err
 		}
-		return s.forgetLimit(ctx)
+		return s.acceptSlot(ctx, f)
 	case p.Owned && !f.Standby && (p.Comment == "" || f.commentIs(s.cfg, "")):
 		p.Comment = commentSlot + s.cfg.Slot + commentSnapshot
 		return s.exec(ctx, "record the snapshot in the publication's comment", commentSQL(s.cfg.Publication, p.Comment))
 	}
 	return nil
+}
+
+// acceptSlot sets the limit of a slot that begins with this snapshot. The first stream would be too
+// late for that: nothing confirms the slot until then, so it may well be invalidated and replaced.
+func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
+	created := f.Marker != nil && f.record.Limit == 0
+	if !created && !s.cfg.resends() {
+		return nil
+	}
+	joins := f.Slot
+	if created && s.exported != "" { // a slot manager may have created the slot before the marker was copied
+		joins = f.Marker
+	}
+	return s.cfg.continuity().Accept(ctx, s.sql, pglogrepl.LSN(joins.ConfirmedFlushLSN), continuity.HistoryOf(f.History))
 }
 
 func (s *Session) clearSnapshotRecord(ctx context.Context, conn *pgx.Conn) error {

@@ -64,6 +64,8 @@ type Record struct {
 	FirstStart bool
 	// SnapshotUnfinished reports that a snapshot has begun and is not acknowledged.
 	SnapshotUnfinished bool
+	// Checkpointed reports that slot recovery has a position to start from.
+	Checkpointed bool
 	// Limit is the position beyond which no relay has confirmed the slot, or 0 if that is unknown.
 	Limit pglogrepl.LSN
 
@@ -118,11 +120,12 @@ func (s Store) Load(ctx context.Context, conn *pgx.Conn) (r Record, err error) {
 	// A row without an owner may come from polling, which had created the slot by filter_until.
 	err = inTransaction(ctx, conn, func() error {
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
+				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
 				coalesce(max(owner), ''),
 				coalesce(CASE WHEN max(lease_until) + $3::interval > pg_last_xact_replay_timestamp() THEN pg_last_wal_replay_lsn() END, '0/0')::text
 			FROM `+s.Table.SQL()+` WHERE `+s.rowsSQL(), s.Slot, historyMarker, runningWithin).
-			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Limit, &owner, &r.replayEnd)
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &owner, &r.replayEnd)
 	})
 	if err != nil {
 		return Record{}, fmt.Errorf("read %s: %w", s.Table, err)

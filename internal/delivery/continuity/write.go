@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // ErrNotOwner is returned by Raise when no row has the given owner any more.
@@ -57,6 +59,12 @@ func (s Store) ForgetSQL() string {
 // Forget executes ForgetSQL.
 func (s Store) Forget(ctx context.Context, conn *pgx.Conn) error {
 	return s.exec(ctx, conn, s.ForgetSQL())
+}
+
+// Accept replaces the limit with the position of a slot that no relay has read yet.
+func (s Store) Accept(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN, h History) error {
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET slot_seen = `+replication.Literal(at.String())+`, filter_until = NULL,
+		owner = `+replication.Literal(Owner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.rowsSQL())
 }
 
 // BeginSnapshot sets Record.SnapshotUnfinished.

@@ -1,0 +1,63 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+)
+
+const replacedMessage = "another program recreated, advanced or read the slot"
+
+// replaceSlot does what a slot manager does to an invalidated slot, which held one event.
+func (r *rig) replaceSlot() {
+	r.t.Helper()
+	r.Exec(r.InsertSQL())
+	r.DropSlot()
+	r.CreateSlot()
+}
+
+// Nothing confirms the slot during a long snapshot, so that is when it is likely to be invalidated.
+func TestSlotReplacedDuringSnapshotIsNoticed(t *testing.T) {
+	t.Parallel()
+	r := withoutPosition(t)
+	r.runSetup()
+	r.Exec(`GRANT SELECT ON outbox TO outbox_relay; ` + r.InsertSQL())
+	gate := r.Connect()
+	_, err := gate.Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
+	r.must(err)
+	r.relay = r.Relay("-slot.create", "-snapshot.mode", "initial", "-snapshot.where", "pg_advisory_xact_lock_shared(7) IS NOT NULL")
+	r.Await(`SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 7 AND NOT granted)`)
+	r.replaceSlot()
+	r.must(gate.Close(r.Context()))
+	r.requireRefusal(replacedMessage)
+}
+
+func TestSlotReplacedAfterManualRecoveryIsNoticed(t *testing.T) {
+	t.Parallel()
+	r := withoutPosition(t)
+	r.runSetup()
+	r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
+	r.relay = r.Relay("-slot.create").Streaming(t)
+	r.stopRelay()
+	resend := []string{"-slot.create", "-snapshot.mode", "initial_only", "-snapshot.where", "true"}
+	for range 2 {
+		r.replaceSlot()
+		r.relay = r.Relay()
+		r.requireRefusal(replacedMessage)
+		r.Relay(resend...).MustEnd(t, 0, "snapshot complete")
+	}
+	r.relay = r.Relay().Streaming(t)
+	r.requireComplete()
+}
+
+// Recovery cannot act without a checkpoint, and must not hide what a relay without it would notice.
+func TestSlotReplacedBeforeFirstCheckpointIsNoticed(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	r.CreateSlot()
+	r.relay = r.Relay("-slot.recover=false").Streaming(t)
+	r.stopRelay()
+	r.replaceSlot()
+	r.relay = r.Relay()
+	r.requireRefusal(replacedMessage)
+}
