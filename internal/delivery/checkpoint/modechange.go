@@ -30,7 +30,7 @@ type Stored struct {
 	SlotRecorded bool
 }
 
-// ErrUnreadable marks a progress table that exists, but is locked or hidden by row-level security.
+// ErrUnreadable marks a progress table that exists, but is locked, not granted or hidden by row-level security.
 var ErrUnreadable = errors.New("the progress table cannot be read")
 
 // Inspect reads the progress table. All rows of a relay have the same mode.
@@ -64,7 +64,7 @@ func Inspect(ctx context.Context, conn *pgx.Conn, cfg tracking.Config) (s Stored
 	}
 	if err != nil && replication.Reason(err) == "privilege" {
 		role := replication.Quote(conn.Config().User)
-		err = tracking.Remedy(err, "GRANT USAGE ON SCHEMA "+replication.Quote(cfg.Progress.Schema)+" TO "+role, "GRANT SELECT ON "+cfg.Progress.SQL()+" TO "+role)
+		err = tracking.Remedy(fmt.Errorf("%w: %w", ErrUnreadable, err), "GRANT USAGE ON SCHEMA "+replication.Quote(cfg.Progress.Schema)+" TO "+role, "GRANT SELECT ON "+cfg.Progress.SQL()+" TO "+role)
 	}
 	if err != nil {
 		return Stored{}, fmt.Errorf("read the current mode from %s: %w", cfg.Progress, err)

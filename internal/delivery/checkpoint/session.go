@@ -177,10 +177,16 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 // Confirmable returns how far the slot may be confirmed when the stream is acknowledged up to acked.
 func (s *Session) Confirmable(acked pglogrepl.LSN) pglogrepl.LSN { return s.ledger.confirmable(acked) }
 
+// localCommitSQL keeps a commit from waiting for a synchronous standby that may be this relay, whose
+// confirmation waits for the commit.
+const localCommitSQL = `SELECT pg_catalog.set_config('synchronous_commit', 'local', true)
+	FROM lower(current_setting('synchronous_standby_names')) names
+	WHERE strpos(names, '*') > 0 OR strpos(names, lower(current_setting('application_name'))) > 0`
+
 // transact runs do in a pinned transaction that waits only briefly for a lock.
 func (s *Session) transact(ctx context.Context, do func(context.Context) error) error {
 	return tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
-		if _, err := s.conn.Exec(ctx, continuity.LockTimeoutSQL); err != nil {
+		if _, err := s.conn.Exec(ctx, continuity.LockTimeoutSQL+"; "+localCommitSQL); err != nil {
 			return err
 		}
 		return do(ctx)

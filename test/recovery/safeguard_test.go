@@ -1,0 +1,104 @@
+package recovery_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// inBothSetups runs a test with a checkpoint, and with only the slot's continuity. The relay is streaming.
+func inBothSetups(t *testing.T, test func(*testing.T, *rig)) {
+	t.Parallel()
+	t.Run("with recovery", func(t *testing.T) {
+		t.Parallel()
+		test(t, start(t, deployment.Config{FakeKafka: true}))
+	})
+	t.Run("without a position column", func(t *testing.T) {
+		t.Parallel()
+		r := withoutPosition(t)
+		r.runSetup()
+		r.relay = r.Relay("-slot.create").Streaming(t)
+		r.StartWriting()
+		test(t, r)
+	})
+}
+
+// A commit waits for the relay's confirmation then, and the confirmation for the relay's own commit.
+func TestRelayThatIsASynchronousStandbyBlocksNoWrites(t *testing.T) {
+	inBothSetups(t, func(t *testing.T, r *rig) {
+		byName := deployment.Query[string](r.Deployment, `SELECT quote_ident(application_name) FROM pg_stat_replication`)
+		for _, names := range []string{"*", byName} {
+			r.Exec(`ALTER SYSTEM SET synchronous_standby_names = '` + names + `'`)
+			r.Exec(`SELECT pg_reload_conf()`)
+			r.Await(`SELECT current_setting('synchronous_standby_names') = $1 AND EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync')`, names)
+			r.Exec(r.InsertSQL())
+			r.stopRelay()
+			r.relay = r.Relay().Streaming(t)
+			r.Exec(r.InsertSQL())
+		}
+		r.Exec(`ALTER SYSTEM RESET synchronous_standby_names`)
+		r.Exec(`SELECT pg_reload_conf()`)
+		r.must(r.Judge().ExactlyOnce())
+	})
+}
+
+func TestStreamResumesWithoutPrivilegesOnProgressTable(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{FakeKafka: true})
+	r.Exec(`REVOKE ALL ON outbox_relay FROM outbox_relay`)
+	r.Outage(func() {})
+	r.requireConfirming()
+	r.stopRelay()
+	r.relay = r.Relay().Streaming(t)
+	r.requireConfirming()
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
+	r.Relay("-check").MustEnd(t, 0, "GRANT SELECT")
+
+	r.runSetup()
+	r.awaitCheckpoint()
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
+	r.requireNewestLast()
+}
+
+// confirmationDelay commits an event, and returns how long it takes until the slot is confirmed past it.
+func (r *rig) confirmationDelay() time.Duration {
+	r.t.Helper()
+	r.Exec(r.InsertSQL())
+	committed, at := deployment.Query[string](r.Deployment, `SELECT pg_current_wal_lsn()::text`), time.Now()
+	r.Await(`SELECT confirmed_flush_lsn >= $1::text::pg_lsn FROM pg_replication_slots`, committed)
+	return time.Since(at)
+}
+
+func TestCrashCausesNoRecoveryAndDuplicatesAboutASecond(t *testing.T) {
+	inBothSetups(t, func(t *testing.T, r *rig) {
+		// An event that directly follows a confirmation waits longest. A busy machine may need several attempts.
+		const aboutASecond = 1500 * time.Millisecond
+		r.confirmationDelay()
+		wait.Until(t, deployment.Timeout, "a prompt confirmation", func(context.Context) error {
+			if delay := r.confirmationDelay(); delay > aboutASecond {
+				return fmt.Errorf("it took %s", delay)
+			}
+			return nil
+		})
+		confirmed := r.Committed()
+		r.confirmationDelay()
+		for range 3 {
+			r.AwaitDelivery()
+			r.relay.Kill(t)
+			r.requireNoRecovery()
+			r.relay = r.Relay().Streaming(t)
+		}
+		for _, duplicate := range r.RequireDelivered().Repeated {
+			if slices.ContainsFunc(confirmed, func(event judge.Committed) bool { return event.ID == duplicate.ID }) {
+				t.Errorf("event %s was confirmed before the crashes, and arrived %d times", duplicate.ID, duplicate.Times)
+			}
+		}
+		r.requireNoRecovery()
+	})
+}
