@@ -1,7 +1,10 @@
 package polling
 
 import (
+	"cmp"
 	"context"
+
+	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
@@ -11,7 +14,21 @@ import (
 // current row. Only Handler.Insert may call it.
 func (s *Source) ReceiptOrigin() receipt.Origin {
 	known := &s.sending.durable
-	return receipt.Origin{Renumbered: uint64(known.Renumbered), SharedUpTo: uint64(known.SharedUpTo), Bypassed: known.Bypassed}
+	return receipt.Origin{
+		FirstOID:   known.FirstOID,
+		FirstLSN:   uint64(known.FirstLSN),
+		Renumbered: uint64(known.Renumbered),
+		SharedUpTo: uint64(known.SharedUpTo),
+		Bypassed:   known.Bypassed,
+	}
+}
+
+// identify records what tells the table from an earlier one of the same name. It must not run in a transaction.
+func (s *Source) identify(ctx context.Context, o *outbox) {
+	o.durable.FirstOID = cmp.Or(o.durable.FirstOID, o.numbered.Origin.Table)
+	if o.Fresh && s.cfg.Recover { // only then do streamed events have positions
+		o.durable.FirstLSN = s.walPosition(ctx)
+	}
 }
 
 // acceptRepair notes that rows of two numberings share the positions up to last. Their receipts stay
@@ -26,11 +43,16 @@ func (s *Source) acceptRepair(ctx context.Context, o *outbox, last int64) {
 // renumber records that the table's positions no longer identify the rows that were read so far.
 // It must not run in a transaction.
 func (s *Source) renumber(ctx context.Context, o *outbox) {
-	// Aurora rejects WAL functions by default. A lost connection fails the next statement too.
+	o.durable.Renumbered, o.durable.SharedUpTo = max(s.walPosition(ctx), o.durable.Renumbered)+1, 0
+	o.stored.Urgent = true
+}
+
+// walPosition returns 0 where WAL functions are rejected, as on Aurora by default. A lost
+// connection fails the next statement too.
+func (s *Source) walPosition(ctx context.Context) pglogrepl.LSN {
 	now, err := tracking.CurrentLSN(ctx, s.conn)
 	if err != nil {
 		s.cfg.Log.Debug().Err(err).Msg("the WAL position is unavailable")
 	}
-	o.durable.Renumbered, o.durable.SharedUpTo = max(now, o.durable.Renumbered)+1, 0
-	o.stored.Urgent = true
+	return now
 }

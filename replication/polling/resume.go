@@ -18,8 +18,9 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 		o.durable.AckedAbove = new(row.Done)
 	}
 	if row.State.Origin.System != "" && row.State.Origin.System != o.numbered.Origin.System {
-		o.durable.Renumbered = 0 // it is a position in another server's WAL
+		o.durable.FirstLSN, o.durable.Renumbered = 0, 0 // they are positions in another server's WAL
 	}
+	s.identify(ctx, o)
 	if row.State.Origin == o.numbered.Origin {
 		o.verified, o.head.current = row.State.Verified, row.State.Head
 	}

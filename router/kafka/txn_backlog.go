@@ -78,7 +78,7 @@ func (b *backlog) add(ctx context.Context, m *Message) (bool, error) {
 
 func (b *backlog) placeOf(m *Message) receipt.Place {
 	if b.Window > 0 {
-		return receipt.PolledPlace(m.Table, m.Origin.Renumbered, m.Position)
+		return receipt.PolledPlace(m.Table, &m.Origin, m.Position)
 	}
 	return receipt.Place{LSN: m.LSN, Row: uint64(m.Row), Position: m.Position}
 }

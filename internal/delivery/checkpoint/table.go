@@ -51,7 +51,10 @@ func newTable(row *progress.Row, numbered *progress.Table, established bool, now
 	t.state.Durable, t.state.Snapshotted = row.State.Durable, row.State.Snapshotted
 	t.state.Bypassed = false
 	if row.State.Origin.System != numbered.Origin.System {
-		t.state.Renumbered, t.state.Swept = 0, 0
+		t.state.FirstLSN, t.state.Renumbered, t.state.Swept = 0, 0, 0
+	}
+	if row.Fresh {
+		t.state.FirstLSN = now
 	}
 	if !hasCheckpoint(row) {
 		t.since = now

@@ -96,6 +96,10 @@ type Durable struct {
 	Recover bool `json:"recover,omitempty"`
 	// AckedAbove is the position above which the cursor covers a row only because it was acknowledged.
 	AckedAbove *int64 `json:"acked_above,omitempty"`
+	// FirstOID and FirstLSN are the table's OID and the WAL position when a relay first used the row. They
+	// tell the table from an earlier one of the same name, which had the same positions. FirstLSN needs Recover.
+	FirstOID uint32        `json:"first_oid,omitempty"`
+	FirstLSN pglogrepl.LSN `json:"first_lsn,omitempty"`
 	// Renumbered is the WAL position at which the table was last found to reuse positions.
 	Renumbered pglogrepl.LSN `json:"renumbered,omitempty"`
 	// Repaired is set by Store.Repair, and makes the next poller set SharedUpTo.

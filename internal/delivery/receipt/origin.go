@@ -12,6 +12,10 @@ type Origin struct {
 	Renumbered uint64
 	// SharedUpTo is the position up to which that table's positions say nothing about the order.
 	SharedUpTo uint64
+	// FirstLSN is a WAL position after the events that were streamed from earlier tables of the same name.
+	FirstLSN uint64
+	// FirstOID tells the table from those.
+	FirstOID uint32
 	// Bypassed reports that a stream may have sent newer events of the key without this one.
 	Bypassed bool
 	// Content stands for a value whose encoding depends on earlier events, as an envelope's does.
@@ -25,9 +29,9 @@ const unknownNumbering = 0
 
 // PolledPlace returns the Place of a polled row. Its Row identifies the numbering: the table, and
 // the last reset of its positions.
-func PolledPlace(table string, renumbered, position uint64) Place {
+func PolledPlace(table string, o *Origin, position uint64) Place {
 	h := fnv.New64a()
-	h.Write(binary.BigEndian.AppendUint64(make([]byte, 0, 8), renumbered))
+	h.Write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(make([]byte, 0, 12), o.Renumbered), o.FirstOID))
 	h.Write([]byte(table))
 	return Place{Row: h.Sum64() | 1, Position: position}
 }

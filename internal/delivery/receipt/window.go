@@ -141,11 +141,11 @@ func (w *Window) use(e *Event, f Fingerprint) (offset int64, found bool) {
 	return 0, false
 }
 
-// numberedLike reports whether a receipt was written since the last reset of a polled event's positions.
+// numberedLike reports whether a receipt is of a polled event's table, since the last reset of its positions.
 func (e *Event) numberedLike(end Place) bool {
 	switch {
 	case !end.polled():
-		return end.LSN >= e.Renumbered
+		return end.LSN >= max(e.FirstLSN, e.Renumbered)
 	case end.Row == unknownNumbering:
 		return e.Renumbered == 0
 	}
