@@ -44,6 +44,7 @@ type Facts struct {
 	shards   shardFacts
 	except   exceptClause
 	failover failoverFacts
+	replay   replayFacts
 }
 
 // Role is what the relay logs in as.
@@ -80,7 +81,7 @@ const readTimeout = 30 * time.Second
 
 // Read asks the server for everything in one transaction.
 func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
-	return readFacts(ctx, conn, cfg, (*Facts).readFailover, (*Facts).readSlots)
+	return readFacts(ctx, conn, cfg, (*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots)
 }
 
 type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error

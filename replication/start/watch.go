@@ -24,7 +24,7 @@ type Sample struct {
 	Facts  *Facts // nil with Err
 	Tables error  // not nil: new rows may not be relayed
 
-	// HeldBack is why PostgreSQL withholds events until a standby confirms them, or nil.
+	// HeldBack is why PostgreSQL withholds events until a standby has them, or nil.
 	HeldBack error
 }
 
@@ -115,7 +115,7 @@ func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
 		return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, s.Err)}
 	}
 	s.Tables = newRows(Decide(w.cfg, s.Facts, &Memory{HadSlot: true}))
-	s.HeldBack = w.stall.observe(s.At, s.Facts.failover)
+	s.HeldBack = errors.Join(w.stall.observe(s.At, s.Facts.failover), s.Facts.replay.stalled())
 	return s
 }
 

@@ -60,6 +60,34 @@ func TestUnresponsiveStandbyMakesRelayNotReady(t *testing.T) {
 	check("withholds all new events", "is not connected")
 }
 
+// The walsender of a standby keeps answering although no WAL arrives.
+func TestDecodingOnStalledStandbyMakesRelayNotReady(t *testing.T) {
+	t.Parallel()
+	server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 16)})
+	r := newRigOn(t, server, outboxTable, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, `CREATE ROLE relay LOGIN REPLICATION`)
+	standby := standbyOf(t, server, map[string]string{"hot_standby_feedback": "on", "wal_retrieve_retry_interval": "500ms"})
+	r.dsn = strings.Replace(standby.DSN(r.db.Name), "postgres@", "relay@", 1) + "&target_session_attrs=standby"
+	p := &relay{r.launch(t, "-slot.create").Listening(t)}
+	wait.Until(t, patience, "the slot is created", func(ctx context.Context) error {
+		r.db.Exec(t, `SELECT pg_log_standby_snapshot()`)
+		status, err := p.Status(ctx)
+		if err == nil && status.State != "streaming" {
+			err = errors.New(status.State)
+		}
+		return err
+	})
+
+	execAt(t, standby.DSN(r.db.Name), `SELECT pg_wal_replay_pause()`)
+	r.insert(t, "r1")
+	p.awaitRedFor(t, "replay is paused")
+	execAt(t, standby.DSN(r.db.Name), `SELECT pg_wal_replay_resume()`)
+	r.records(t, "r1")
+	p.AwaitReady(t)
+
+	stop(t, server)
+	p.awaitRedFor(t, "not connected to its primary")
+}
+
 func TestStandbyRelayForgetsEarlierFailures(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, outboxTable)
