@@ -102,7 +102,7 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition, l
 		if !s.expired(part) && s.cfg.TrimPartitions {
 			continue
 		}
-		if s.expired(part) && !isLocked(s.held) {
+		if s.expired(part) && !isLocked(s.held) && !errors.Is(s.held, errSlowInspect) {
 			if kept := s.removePartition(ctx, part); kept && s.cfg.Partitions == Drop {
 				continue
 			}
@@ -112,7 +112,7 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition, l
 	return leaves
 }
 
-// removePartition drops or detaches a partition. kept reports that it has a row that must stay.
+// removePartition drops or detaches a partition. kept reports that it stays because of its rows.
 func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kept bool) {
 	detach := "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
 	if part.DetachPending {
@@ -120,14 +120,20 @@ func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kep
 			"if it was interrupted, make the partition a separate table, which the pruner leaves to you; run:\n\t%s FINALIZE;", s.cfg.Partitions, part, detach))
 		return false
 	}
-	attempt := func(remove string) error {
+	attemptWith := func(inspect inspection, remove string) error {
 		return s.scan(ctx, func(ctx context.Context) (err error) {
-			if kept, err = s.lockAndInspect(ctx, part); err != nil || kept {
+			if kept, err = inspect(ctx, part); err != nil || kept {
 				return err
 			}
 			_, err = s.conn.Exec(ctx, remove)
 			return err
 		})
+	}
+	attempt := func(remove string) error {
+		if err := attemptWith(s.inspectBesideWriters, remove); !errors.Is(err, errWritersWait) {
+			return err
+		}
+		return attemptWith(s.inspectBeforeWriters, remove)
 	}
 	remove := "DROP TABLE " + part.SQL()
 	if s.cfg.Partitions == Detach {
@@ -141,7 +147,7 @@ func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kep
 	switch {
 	case err != nil:
 		s.deferPartition(s.explainObstacle(part, err))
-		return false
+		return errors.Is(err, errSlowInspect) // without its rows, it is read faster
 	case kept:
 		if !s.once("partition " + part.String()) {
 			break
@@ -166,9 +172,10 @@ func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 	err = fmt.Errorf("%s partition %s: %w", s.cfg.Partitions, part, err)
 	server, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
-	case hasCode(err, foreignKeyViolation): // the detail would quote a key
-		return replication.Human.Problem("partition", "%w; delete the rows of %s.%s that reference the partition, or drop that foreign key",
-			err, server.SchemaName, server.TableName)
+	case errors.Is(err, errSlowInspect):
+		return replication.Transient.Problem("lock", "%w", err)
+	case hasCode(err, foreignKeyViolation):
+		return replication.Human.Problem("partition", "%w", explainReference(err, "the partition"))
 	case hasCode(err, dependentObjects) && !s.table.OwnerMember:
 		return replication.Human.Problem("partition", "%w: %s; drop these objects, or, for a foreign key, grant the table's owner %s to %s so that it can detach the partition first",
 			err, server.Detail, replication.Quote(s.table.Owner), replication.Quote(s.conn.Config().User))
@@ -178,28 +185,18 @@ func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 	return replication.ClassOf(err).Problem("partition", "%w", err)
 }
 
+// explainReference adds the remedy to a foreign key violation. It omits the server's detail, which would quote a key.
+func explainReference(err error, referenced string) error {
+	server, _ := errors.AsType[*pgconn.PgError](err)
+	return fmt.Errorf("%w; delete the rows of %s.%s that reference %s, or drop that foreign key", err, server.SchemaName, server.TableName, referenced)
+}
+
 // asOwnerOf returns the statement, if one is needed, that gives the transaction the privileges of the partition's owner.
 func (s *pass) asOwnerOf(part catalog.Partition) string {
 	if part.Owned {
 		return ""
 	}
 	return s.setOwnerRole()
-}
-
-// lockAndInspect blocks writes to the partition, but not to the table, and reports whether it must stay.
-func (s *pass) lockAndInspect(ctx context.Context, part catalog.Partition) (keep bool, err error) {
-	lock := s.asOwnerOf(part) + "SET LOCAL row_security = off; LOCK TABLE " + part.SQL() + " IN SHARE ROW EXCLUSIVE MODE"
-	if _, err := s.conn.Exec(ctx, lock); err != nil {
-		return false, err
-	}
-	removable := s.safe + " AND " + s.released
-	if s.rowTime != nil { // which need not be the partition key
-		removable += " AND " + s.aged
-	}
-	err = s.conn.QueryRow(ctx, fmt.Sprintf(`SELECT EXISTS (SELECT FROM %s WHERE (%s) IS NOT TRUE)
-		OR NOT EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = $1::text::regclass AND inhparent = $2)`,
-		part.SQL(), removable), part.SQL(), s.table.OID).Scan(&keep)
-	return keep, err
 }
 
 // deferPartition leaves a failed partition change to the next pass.
@@ -212,10 +209,7 @@ func (s *pass) deferPartition(err error) {
 	case !classified:
 		problem = &replication.Problem{Reason: "partition", Err: err}
 	}
-	if s.held != nil { // isLocked sees the first server error, which must be the newest
-		problem.Class, problem.Err = max(problem.Class, replication.ClassOf(s.held)), errors.Join(problem.Err, s.held)
-	}
-	s.held = problem
+	s.hold(problem)
 }
 
 // recordPartition counts a partition change and begins its log entry.

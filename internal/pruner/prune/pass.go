@@ -95,6 +95,14 @@ func (s *pass) finish(ctx context.Context) error {
 	})
 }
 
+// hold adds a reason why something is left to the next pass.
+func (s *pass) hold(problem *replication.Problem) {
+	if s.held != nil { // isLocked sees the first server error, which must be the newest
+		problem.Class, problem.Err = max(problem.Class, replication.ClassOf(s.held)), errors.Join(problem.Err, s.held)
+	}
+	s.held = problem
+}
+
 // cutoff is the time before which rows are expired.
 func (s *pass) cutoff() time.Time { return s.now.Add(-s.target.retention) }
 

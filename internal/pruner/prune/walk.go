@@ -26,19 +26,31 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 	defer s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = false, s.deleted, 0 })
 	var progressLog loglimit.Limiter
 	progressLog.Allow(time.Now()) // a short walk logs no progress
+	var locked, referenced error  // each keeps only the rows of its steps
 	for i, page := range starts {
 		remaining := s.deleted * int64(len(starts)-i) / int64(max(1, i))
 		s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = true, s.deleted, remaining })
 		err := s.prunePages(ctx, pageRange{leaves: leaves, from: page, to: page + width})
-		if isLocked(err) {
-			s.held = replication.Transient.Problem("lock", "%w; another transaction holds rows locked, see pg_locks", err)
-		} else if err != nil {
+		switch {
+		case isLocked(err):
+			locked = err
+		case hasCode(err, foreignKeyViolation):
+			referenced = err
+		case err != nil:
 			return err
 		}
 		if progressLog.Allow(time.Now()) {
 			s.log.Info().Stringer("table", s.table.Name).Int64("deleted", s.deleted).Int64("rest_estimate", remaining).
 				Int("percent", 100*i/len(starts)).Msg("pruning")
 		}
+	}
+	if locked != nil {
+		s.hold(&replication.Problem{Reason: "lock", Err: fmt.Errorf("%w; another transaction holds rows locked, see pg_locks", locked)})
+	}
+	if referenced != nil {
+		const reason = "foreign_key"
+		s.cfg.Metrics.failures.WithLabelValues(reason).Inc()
+		s.hold(&replication.Problem{Class: replication.Human, Reason: reason, Err: explainReference(referenced, "expired rows")})
 	}
 	return nil
 }
@@ -75,16 +87,16 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 		err := s.transact(ctx, func(ctx context.Context) error {
 			return s.conn.QueryRow(ctx, sql, pages.leaves).Scan(&deleted, &unproven)
 		})
-		if err != nil {
-			return fmt.Errorf("delete rows of %s: %w", s.table.Name, err)
-		}
-		if deleted > 0 {
+		if err == nil && deleted > 0 {
 			s.deleted += deleted
 			s.cfg.Metrics.observeBatch(s.table.String(), deleted, time.Since(began))
-			// At most half of the time is spent deleting, however slow the server is.
-			if backoff.Sleep(ctx, max(s.cfg.Pause, time.Since(began))) != nil {
-				return ctx.Err()
-			}
+		}
+		// At most half of the time is spent deleting, however slow the server is, and even if it is rolled back.
+		if (deleted > 0 || hasCode(err, foreignKeyViolation)) && backoff.Sleep(ctx, max(s.cfg.Pause, time.Since(began))) != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			return fmt.Errorf("delete rows of %s: %w", s.table.Name, err)
 		}
 		if s.cfg.BatchSize == 0 || deleted < int64(s.cfg.BatchSize) {
 			s.unproven += unproven
