@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -70,10 +70,13 @@ func (t *Table) unloggedMembers() error {
 			kind, remedy = "a foreign table", "ALTER TABLE "+quoted+" NO INHERIT "+t.quoted()
 		}
 		problems = append(problems, fmt.Sprintf("%s %s.%s of the outbox %s is %s, so PostgreSQL does not replicate its rows", member, m.Schema, m.Name, t, kind))
-		sql = append(sql, remedy)
+		sql = append(sql, repair.WithLockTimeout(remedy))
 	}
 	return configured("table_kind", errors.New(strings.Join(problems, ", and ")), sql...)
 }
+
+// unsentRowsAdvice follows the report of an unpublished table.
+const unsentRowsAdvice = "Without -slot.recover, rows inserted before it is added are not sent: afterwards, -verify true prints the -resend command for them"
 
 // unfitChildren tells why the rows of an outbox's inheritance children are not streamed. A
 // publication includes only the children that existed when their parent was added.
@@ -97,9 +100,8 @@ func (j *judge) unfitChildren(t *Table) error {
 	if len(unpublished) > maxNamed {
 		names += fmt.Sprintf(" and %d more", len(unpublished)-maxNamed)
 	}
-	err := fmt.Errorf("publication %q does not include %s, whose rows belong to the outbox %s by inheritance; publish each new child in the transaction that creates it. "+
-		"Without -slot.recover, rows inserted before it is added are not sent: afterwards, -verify true prints the -resend command for them",
-		j.cfg.Publication, names, t)
+	err := fmt.Errorf("publication %q does not include %s, whose rows belong to the outbox %s by inheritance; publish each new child in the transaction that creates it. %s",
+		j.cfg.Publication, names, t, unsentRowsAdvice)
 	return j.advisePublishing(t, err, j.addMembersSQL(t))
 }
 
@@ -118,35 +120,54 @@ func (j *judge) addMembersSQL(t *Table) string {
 	return "ALTER PUBLICATION " + replication.Quote(j.cfg.Publication) + " ADD TABLE " + strings.Join(entries, ", ")
 }
 
-// plainName matches an entry of table.include.list that names one table.
-var plainName = regexp.MustCompile(`^[\pL\pN_-]+\\?\.[\pL\pN_-]+$`)
+// replaceParentsSQL publishes all outboxes under their own names. It keeps the publication's other
+// tables, except the partitioned ones, which would lend their name to a partition's rows.
+func (j *judge) replaceParentsSQL() string {
+	var entries []string
+	for _, t := range j.Tables {
+		if t.Chosen && t.logged() || t.Published && t.Kind == "r" {
+			entries = append(entries, t.publicationEntry(j.cfg.Shard.Index))
+		}
+	}
+	return "ALTER PUBLICATION " + replication.Quote(j.cfg.Publication) + " SET TABLE " + strings.Join(entries, ", ")
+}
 
 // selectable returns the outboxes for a command that queries them, which can read unlogged tables
 // too. It fails rather than leave out a table that table.include.list names.
 func (j *judge) selectable() ([]Table, error) {
 	var tables []Table
-	found := map[string]bool{}
+	var found []string
 	for _, t := range j.Tables {
 		if t.Chosen && (t.logged() || t.Kind == "u") {
-			tables, found[strings.ToLower(t.String())] = append(tables, t), true
+			tables, found = append(tables, t), append(found, t.String())
 			for _, m := range t.members {
-				found[strings.ToLower(m.Schema+"."+m.Table)] = true
+				found = append(found, m.String())
 			}
 		}
 	}
 	if len(tables) == 0 {
 		return nil, j.noTable()
 	}
-	for entry := range strings.SplitSeq(strings.ReplaceAll(j.cfg.Tables.IncludeTables.String(), `\,`, "[,]"), ",") {
-		entry = strings.TrimSpace(entry)
-		if !plainName.MatchString(entry) {
+	filter := j.cfg.Tables
+	for entry := range strings.SplitSeq(strings.ReplaceAll(filter.IncludeTables.String(), `\,`, "[,]"), ",") {
+		name, plain := plainName(entry)
+		list, err := replication.ParseList(entry)
+		if !plain || err != nil || slices.ContainsFunc(found, list.Match) {
 			continue
 		}
-		name := strings.ReplaceAll(entry, `\`, "")
-		schema, table, _ := strings.Cut(name, ".")
-		if j.cfg.Tables.Match(schema, table) && !found[strings.ToLower(name)] {
-			return nil, replication.Configuration.Problem("no_table", "table.include.list names %s, which is not a table of database %q; correct or remove it", name, j.Database)
+		schema, _, qualified := strings.Cut(name, ".")
+		if qualified && (filter.ExcludeSchemas.Match(schema) || !filter.IncludeSchemas.Empty() && !filter.IncludeSchemas.Match(schema)) {
+			continue
 		}
+		return nil, replication.Configuration.Problem("no_table",
+			"table.include.list names %s, which is not a table of database %q; correct it to schema.table, without quotes, or remove it", name, j.Database)
 	}
 	return tables, nil
+}
+
+// plainName returns the name in an entry of table.include.list, unless the entry is a pattern for several tables.
+func plainName(entry string) (name string, plain bool) {
+	name = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(entry), "^"), "$")
+	name = strings.NewReplacer(`\.`, ".", "[.]", ".", `\$`, "$").Replace(name)
+	return name, name != "" && !strings.ContainsAny(name, `*+?()[]{}|\`)
 }

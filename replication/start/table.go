@@ -273,9 +273,9 @@ func (j *judge) unfit(t *Table) error {
 			"to relay only some partitions, list them in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
 	case !t.Published && t.Partition && p.ViaRoot:
 		return j.advisePublishing(t, fmt.Errorf("publication %q does not include partition %s under its own name; list the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
-			alter+"SET TABLE "+t.publicationEntry(j.cfg.Shard.Index))
+			j.replaceParentsSQL())
 	case !t.Published:
-		return j.advisePublishing(t, fmt.Errorf("publication %q does not include %s; rows inserted before it is added are not sent", j.cfg.Publication, t), j.addMembersSQL(t))
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not include %s. %s", j.cfg.Publication, t, unsentRowsAdvice), j.addMembersSQL(t))
 	}
 	return cmp.Or(j.filtered(t), j.unfitChildren(t))
 }

@@ -107,7 +107,7 @@ func TestCommandsDoNotLeaveOutListedTables(t *testing.T) {
 	r.insertInto(t, "outbox_fast", "r2")
 	r.dropSlot(t) // so that nothing is pending
 
-	for _, other := range []string{"public.outbx", `public\.outbox_view`} {
+	for _, other := range []string{"public.outbx", `public\.outbox_view`, "outbox_fast", `^public[.]outbx$`, `public."outbox_fast"`} {
 		for _, command := range []string{"-verify=true", "-resend=true"} {
 			r.launch(t, "-table.include.list", "public.outbox, "+other, command).MustEnd(t, exitConfig, "which is not a table")
 		}
