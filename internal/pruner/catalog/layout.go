@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -107,7 +108,8 @@ func checkLogged(name replication.Name, kind string) error {
 	case "fp":
 		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
 	case "ru":
-		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; send them with outbox-relay -resend after you run:\n\tALTER TABLE %s SET LOGGED;", name, name.SQL())
+		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; send them with outbox-relay -resend after you run:\n\t%s;",
+			name, repair.WithLockTimeout("ALTER TABLE "+name.SQL()+" SET LOGGED"))
 	}
 	return replication.Configuration.Problem("table_kind", "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
 }

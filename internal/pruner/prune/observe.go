@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -25,12 +26,12 @@ func (s *pass) logPolicy() {
 		log.Warn().Msg("row-level security applies to this role; rows that a policy hides are neither counted nor deleted")
 	}
 	if s.rowTime != nil && !s.rowTime.Indexed {
-		create := "CREATE INDEX CONCURRENTLY"
+		on := fmt.Sprintf("ON %s (%s)", s.table.SQL(), replication.Quote(s.rowTime.Name))
+		remedy, message := "CREATE INDEX CONCURRENTLY "+on, "the timestamp column has no index, so every pass scans the whole table"
 		if s.table.Partitioned {
-			create = "CREATE INDEX"
+			remedy, message = repair.WithLockTimeout("CREATE INDEX "+on), message+"; writers of a partitioned table wait while it is indexed"
 		}
-		log.Warn().Str("remedy", fmt.Sprintf("%s ON %s (%s)", create, s.table.SQL(), replication.Quote(s.rowTime.Name))).
-			Msg("the timestamp column has no index, so every pass scans the whole table")
+		log.Warn().Str("remedy", remedy).Msg(message)
 	}
 }
 
@@ -118,7 +119,7 @@ func (s *pass) unverifiable() (warnings []string) {
 func (s *pass) reportOldProgressTable() {
 	for _, row := range s.progress {
 		if !row.Migrated && s.once("migration") {
-			s.log.Warn().Str("remedy", progress.MigrationSQL(s.cfg.Progress.Table)).
+			s.log.Warn().Str("remedy", repair.WithLockTimeout(progress.MigrationSQL(s.cfg.Progress.Table))).
 				Msg("the progress table has the old format: a row whose position was fetched in an earlier transaction may be deleted before it is sent")
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -117,7 +118,8 @@ func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kep
 	detach := "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
 	if part.DetachPending {
 		s.deferPartition(replication.Human.Problem("partition", "cannot %s partition %s: a DETACH PARTITION CONCURRENTLY has not finished; "+
-			"if it was interrupted, make the partition a separate table, which the pruner leaves to you; run:\n\t%s FINALIZE;", s.cfg.Partitions, part, detach))
+			"if it was interrupted, make the partition a separate table, which the pruner leaves to you; run:\n\t%s;",
+			s.cfg.Partitions, part, repair.WithLockTimeout(detach+" FINALIZE")))
 		return false
 	}
 	attemptWith := func(inspect inspection, remove string) error {

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,7 +11,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
@@ -46,6 +49,9 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 			others = append(others, t)
 		}
 	}
+	if others, err = withoutMembers(ctx, conn, others, selected); err != nil {
+		return err
+	}
 	for _, t := range selected {
 		if err := n.largeObjectPayload(ctx, conn, t); err != nil {
 			return err
@@ -57,6 +63,22 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 		}
 	}
 	return n.suggest(ctx, conn, selected, others)
+}
+
+// withoutMembers removes the tables whose rows belong to one of the outboxes.
+func withoutMembers(ctx context.Context, conn *pgx.Conn, tables, outboxes []discover.Table) ([]discover.Table, error) {
+	oids := make([]uint32, len(outboxes))
+	for i, t := range outboxes {
+		oids[i] = t.OID
+	}
+	resolved, err := outboxtable.Resolve(ctx, conn, oids)
+	isMember := map[uint32]bool{}
+	for _, members := range resolved {
+		for _, m := range members {
+			isMember[m.OID] = true
+		}
+	}
+	return slices.DeleteFunc(tables, func(t discover.Table) bool { return isMember[t.OID] }), err
 }
 
 func (n *notes) largeObjectPayload(ctx context.Context, conn *pgx.Conn, t discover.Table) error {
@@ -95,7 +117,7 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	if n.Mode == polling.Polls && len(rows) > 0 && !rows[0].Migrated {
-		n.warn("progress", progress.MigrationSQL(store.Table), "%s was created by an earlier release; it works, but needs more columns "+
+		n.warn("progress", repair.WithLockTimeout(progress.MigrationSQL(store.Table)), "%s was created by an earlier release; it works, but needs more columns "+
 			"to detect every late row and reused position across restarts. The migration is safe while relays run", store.Table)
 	}
 	for _, row := range rows {

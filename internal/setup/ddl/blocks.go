@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
-
-// LockTimeout bounds the wait for a lock behind which the application's statements would queue.
-const LockTimeout = "2s"
 
 // UnsentRowsCode is the SQLSTATE of a warning about rows that will not be sent.
 const UnsentRowsCode = "01OR1"
@@ -109,9 +107,10 @@ func (s *Setup) forEach(tables []replication.Name, blocks ...string) string {
 		"$grantee", replication.Literal(s.Role),
 		"$name", replication.Literal(s.Name),
 		"$state", s.state(),
+		"$hazard", replication.Literal(repair.ColumnHazard),
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,
-	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + LockTimeout + `';
+	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 SET LOCAL client_min_messages = warning;
 is_new := false;
 ` + strings.Join(blocks, "") + commit)))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -100,7 +101,7 @@ func (s *Setup) upgradeProgress() string {
         SET LOCAL lock_timeout = '%s';
         %s;
     END IF;
-END`, replication.Literal(s.Progress.SQL()), strings.Join(LaterProgressColumns, ","), len(LaterProgressColumns), LockTimeout, progress.MigrationSQL(s.Progress)))
+END`, replication.Literal(s.Progress.SQL()), strings.Join(LaterProgressColumns, ","), len(LaterProgressColumns), repair.LockTimeout, progress.MigrationSQL(s.Progress)))
 }
 
 // tables returns what Inspect found, and the other tables that Tables names.

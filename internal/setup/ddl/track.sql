@@ -1,5 +1,5 @@
 -- Add the position column and the progress row. Adding the column does not rewrite the table, but locks it briefly.
--- It breaks writers that use RETURNING * and expect the old columns. A serial or identity column can serve instead:
+-- It breaks statements that expect the old columns. A serial or identity column can serve instead:
 -- name it with -table.field.position.
 <<track>>
 DECLARE
@@ -28,7 +28,8 @@ BEGIN
             USING HINT = 'Migrate to one slot first; see docs/sharding.md.';
     END IF;
     IF NOT has_column AND NOT is_new THEN
-        RAISE WARNING 'adding column % to %; this breaks writers that use RETURNING * and expect the old columns', $attribute, target;
+        RAISE WARNING 'adding column % to %; %', $attribute, target,
+            $hazard;
     END IF;
     EXECUTE format('LOCK TABLE %s IN %s EXCLUSIVE MODE', target, CASE WHEN has_column THEN 'SHARE ROW' ELSE 'ACCESS' END);
     IF NOT has_column THEN

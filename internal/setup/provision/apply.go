@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -159,7 +160,7 @@ func (r *runner) execute(ctx context.Context, step *Step) error {
 	if step.concurrent {
 		return r.executeConcurrently(ctx, step.sql[0])
 	}
-	options := pgsession.TxOptions(pgx.ReadCommitted, pgsession.Settings{"lock_timeout": ddl.LockTimeout})
+	options := pgsession.TxOptions(pgx.ReadCommitted, pgsession.Settings{"lock_timeout": repair.LockTimeout})
 	return pgx.BeginTxFunc(ctx, r.conn, options, func(tx pgx.Tx) error {
 		for _, sql := range step.sql {
 			if _, err := tx.Exec(ctx, sql); err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -62,7 +62,7 @@ const (
 // Inspect reads the state in a fixed number of queries, as any role. It locks no outbox table.
 func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 	f := &Facts{}
-	options := pgsession.TxOptions(pgx.RepeatableRead, pgsession.Settings{"lock_timeout": ddl.LockTimeout})
+	options := pgsession.TxOptions(pgx.RepeatableRead, pgsession.Settings{"lock_timeout": repair.LockTimeout})
 	err := pgx.BeginTxFunc(ctx, conn, options, func(pgx.Tx) error {
 		for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
 			f.readServer, f.readRoles, f.readPublication, f.readTables, f.readPrivileges, f.readOptionalGrants, f.readProgress,

@@ -101,11 +101,10 @@ func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, c *Config) error
 func (f *Facts) findTables(ctx context.Context, conn *pgx.Conn, c *Config) (map[uint32]*table, error) {
 	support := append([]replication.Name{c.Script.Progress, c.PrunerState}, c.Inboxes...)
 	f.tables = make(map[replication.Name]*table)
-	byOID, parents := make(map[uint32]*table), make(map[uint32]uint32)
+	byOID := make(map[uint32]*table)
 	var t table
-	var parent uint32
-	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.Schema, &t.Table, &parent}, func() error {
-		parents[t.oid] = parent
+	var matched []uint32
+	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.Schema, &t.Table}, func() error {
 		isSupport := slices.Contains(support, t.Name)
 		if !isSupport && !c.Filter.Match(t.Schema, t.Table) {
 			return nil
@@ -113,23 +112,22 @@ func (f *Facts) findTables(ctx context.Context, conn *pgx.Conn, c *Config) (map[
 		found := new(t)
 		f.tables[t.Name], byOID[t.oid] = found, found
 		if !isSupport {
-			f.outboxes = append(f.outboxes, found)
+			f.outboxes, matched = append(f.outboxes, found), append(matched, t.oid)
 		}
 		return nil
-	}, `SELECT c.oid, n.nspname::text, c.relname::text, coalesce(h.inhparent, 0)
+	}, `SELECT c.oid, n.nspname::text, c.relname::text
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-			LEFT JOIN pg_catalog.pg_inherits h ON h.inhrelid = c.oid AND h.inhseqno = 1
 		WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 2, 3`)
 	if err != nil {
 		return nil, err
 	}
+	outboxes, err := outboxtable.Resolve(ctx, conn, matched)
+	if err != nil {
+		return nil, err
+	}
 	f.outboxes = slices.DeleteFunc(f.outboxes, func(t *table) bool {
-		for ancestor := parents[t.oid]; ancestor != 0; ancestor = parents[ancestor] {
-			if byOID[ancestor] != nil {
-				return true
-			}
-		}
-		return false
+		_, isOutbox := outboxes[t.oid]
+		return !isOutbox
 	})
 	if len(f.outboxes) > 0 {
 		return byOID, nil

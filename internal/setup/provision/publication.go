@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -31,7 +32,8 @@ func (p *planner) publish(step *Step, t *table) bool {
 
 func (p *planner) mayPublish(t *table) bool {
 	if t.unlogged {
-		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and run -setup again", t), "ALTER TABLE "+t.SQL()+" SET LOGGED")
+		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and run -setup again", t),
+			repair.WithLockTimeout("ALTER TABLE "+t.SQL()+" SET LOGGED"))
 	}
 	return !t.unlogged
 }

@@ -4,7 +4,8 @@ package repair
 import "github.com/outbox-relay/outbox-relay/internal/shell"
 
 // ColumnHazard is the consequence of adding a column to an application's table.
-const ColumnHazard = "that breaks writers that use RETURNING * and expect the old columns"
+const ColumnHazard = "that breaks statements that expect the old columns, such as RETURNING *, COPY without a column list or NEW.* in a trigger, " +
+	"and logical replication subscribers of the table"
 
 // Setup is an error whose repair is -setup with the relay's options.
 type Setup struct {
