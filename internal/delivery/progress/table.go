@@ -38,17 +38,20 @@ func (s Store) Describe(ctx context.Context, conn *pgx.Conn, oid uint32) (*Table
 	return tables[oid], err
 }
 
+// describeSQL reads the catalog by key for each table. With joins, outdated statistics lead to plans that are quadratic.
 var describeSQL = `SELECT c.oid, n.nspname::text, c.relname::text, ascii(c.relreplident::text), a.attidentity = 'a', sequence, sequence::regclass::oid,
 		(SELECT system_identifier::text FROM pg_control_system()), ` +
 	strings.NewReplacer("$table_oid", "c.oid", "$sequence_oid", "sequence::regclass").Replace(DefinitionSQL) + `,
-		coalesce((SELECT max((pg_identify_object(d.refclassid, d.refobjid, 0)).identity) FROM pg_catalog.pg_attrdef f
-			JOIN pg_catalog.pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass
-			JOIN pg_catalog.pg_sequence ON seqrelid = d.refobjid
-			WHERE f.adrelid = c.oid AND f.adnum = a.attnum HAVING NOT bool_or(seqrelid = sequence::regclass)), '')
-	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $2,
+		coalesce((SELECT max((pg_identify_object(d.refclassid, d.refobjid, 0)).identity) FROM pg_catalog.pg_depend d
+			WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = (SELECT oid FROM pg_catalog.pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum)
+				AND d.refclassid = 'pg_class'::regclass AND (SELECT true FROM pg_catalog.pg_sequence WHERE seqrelid = d.refobjid)
+			HAVING NOT bool_or(d.refobjid = sequence::regclass)), '')
+	FROM unnest($1::oid[]) wanted,
+		LATERAL (SELECT oid, relname, relnamespace, relreplident FROM pg_catalog.pg_class WHERE oid = wanted OFFSET 0) c,
+		LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n,
+		LATERAL (SELECT attname, attnum, attidentity FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $2 OFFSET 0) a,
 		pg_get_serial_sequence(c.oid::regclass::text, a.attname) sequence
-	WHERE c.oid = ANY ($1::oid[]) AND sequence IS NOT NULL`
+	WHERE sequence IS NOT NULL`
 
 // DescribeAll looks up outbox tables. It omits those that no longer exist or have no sequence.
 func (s Store) DescribeAll(ctx context.Context, conn *pgx.Conn, oids []uint32) (map[uint32]*Table, error) {

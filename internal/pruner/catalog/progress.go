@@ -115,6 +115,9 @@ const indexLookupsSQL = `SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjo
 
 // Describe looks up how tables are numbered, which spares Delivered two queries for each.
 func (p Progress) Describe(ctx context.Context, conn *pgx.Conn, tables []*Table) error {
+	if _, err := conn.Exec(ctx, indexLookupsSQL); err != nil {
+		return fmt.Errorf("configure the planner: %w", err)
+	}
 	oids := make([]uint32, len(tables))
 	for i, t := range tables {
 		oids[i] = t.OID
