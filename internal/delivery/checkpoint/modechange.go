@@ -11,6 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -43,7 +44,7 @@ func Inspect(ctx context.Context, conn *pgx.Conn, cfg tracking.Config) (s Stored
 		WHERE n.nspname = $1 AND c.relname = $2`, cfg.Progress.Schema, cfg.Progress.Table).Scan(&exists, &migrated, &hidden)
 	if err == nil && hidden {
 		return s, cfg.Problem("polling_setup", tracking.Remedy(fmt.Errorf("%w: row-level security applies to %s", ErrUnreadable, cfg.Progress),
-			"ALTER TABLE "+cfg.Progress.SQL()+" DISABLE ROW LEVEL SECURITY"))
+			repair.WithLockTimeout("ALTER TABLE "+cfg.Progress.SQL()+" DISABLE ROW LEVEL SECURITY")))
 	}
 	if err == nil && exists {
 		fresh, recovery := "fresh", "false"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -176,7 +177,8 @@ func withoutDropped(rows []progress.Row) []progress.Row {
 }
 
 func (c *config) notMigrated() error {
-	return c.Problem("polling_setup", tracking.Remedy(fmt.Errorf("%s lacks the columns that -slot.recover needs", c.Progress), progress.MigrationSQL(c.Progress)))
+	return c.Problem("polling_setup", tracking.Remedy(fmt.Errorf("%s lacks the columns that -slot.recover needs", c.Progress),
+		repair.WithLockTimeout(progress.MigrationSQL(c.Progress))))
 }
 
 // hasCheckpoint is false for the position that the setup SQL stores, because older rows may

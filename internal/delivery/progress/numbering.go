@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -175,9 +176,12 @@ func (h Horizon) olderSQL() string {
 	return fmt.Sprintf("(age('%d'::xid) BETWEEN 0 AND age(xmin) - 1::int8)", uint32(h.Oldest))
 }
 
+// lockWritersSQL begins a DO block that keeps writers out of the table.
+const lockWritersSQL = `DO $$ BEGIN SET LOCAL lock_timeout = '` + repair.LockTimeout + `'; LOCK TABLE $outbox IN EXCLUSIVE MODE; `
+
 // RaiseSQL returns the statement that moves the sequence past every row. It is safe while the application writes.
 func (t *Table) RaiseSQL() string {
-	return t.SQL(`DO $$ BEGIN LOCK TABLE $outbox IN EXCLUSIVE MODE; ` +
+	return t.SQL(lockWritersSQL +
 		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, 1)); END $$`)
 }
 
@@ -194,7 +198,7 @@ func (s Store) Repair(t *Table, row *Row) string {
 		clearState = `, doubt = NULL, state = jsonb_strip_nulls(jsonb_build_object('repaired', true, ` +
 			`'recover', state -> 'recover', 'acked_above', state -> 'acked_above', 'renumbered', state -> 'renumbered'))`
 	}
-	return t.SQL(`DO $$ BEGIN LOCK TABLE $outbox IN EXCLUSIVE MODE; `+
+	return t.SQL(lockWritersSQL+
 		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, done, 1)) FROM $progress WHERE $mine; `+
 		`UPDATE $progress SET done = least(done, (SELECT min($position) - 1 FROM $outbox WHERE $position > 0 AND NOT $old)), `+
 		`owner = NULL, lease_until = '-infinity', version = version + 1`+clearState+` WHERE $mine; END $$`,

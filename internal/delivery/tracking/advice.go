@@ -31,6 +31,9 @@ func (c *Config) noTable(ctx context.Context, conn *pgx.Conn) error {
 
 // checkTable reports what would lose events of a table or break their order.
 func (c *Config) checkTable(t *Table, role string) []error {
+	if t.Partition {
+		return []error{fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in -table.include.list, or exclude it", t)}
+	}
 	grantee := replication.Quote(role)
 	var errs []error
 	if !t.MayRead {
@@ -72,7 +75,7 @@ func (t *Table) unusablePosition() string {
 func (c *Config) checkPosition(t *Table, role string) (errs []error) {
 	if t.Cache > 1 {
 		errs = append(errs, Remedy(fmt.Errorf("sequence %s caches %d values per session, so events would be sent out of order", t.Sequence, t.Cache),
-			"ALTER SEQUENCE "+t.Sequence+" CACHE 1"))
+			repair.WithLockTimeout("ALTER SEQUENCE "+t.Sequence+" CACHE 1")))
 	}
 	if !t.MayLook {
 		errs = append(errs, Remedy(fmt.Errorf("role %s lacks SELECT on sequence %s", role, t.Sequence),
@@ -80,10 +83,14 @@ func (c *Config) checkPosition(t *Table, role string) (errs []error) {
 	}
 	if !t.NotNull {
 		errs = append(errs, Remedy(fmt.Errorf("column %s of %s is nullable, and rows without a position would be missed", c.Position, t),
-			"ALTER TABLE "+t.Quoted()+" ALTER COLUMN "+replication.Quote(c.Position)+" SET NOT NULL"))
+			repair.WithLockTimeout("ALTER TABLE "+t.Quoted()+" ALTER COLUMN "+replication.Quote(c.Position)+" SET NOT NULL")))
 	}
 	if !t.Indexed {
-		errs = append(errs, Remedy(fmt.Errorf("%s has no valid index on %s, so every poll would scan the table", t, c.Position), c.indexes(t)))
+		problem := fmt.Errorf("%s has no valid index on %s, so every poll would scan the table", t, c.Position)
+		if t.Partitioned {
+			problem = fmt.Errorf("%w; writers of a partitioned table wait while it is indexed", problem)
+		}
+		errs = append(errs, Remedy(problem, c.indexes(t)))
 	}
 	return errs
 }
@@ -91,6 +98,7 @@ func (c *Config) checkPosition(t *Table, role string) (errs []error) {
 // checkSetUp reports a table that lacks its position column or its progress row.
 func (c *Config) checkSetUp(t *Table) error {
 	switch {
+	case t.Partition: // reported by checkTable
 	case t.Column == "":
 		return c.needsColumn(c.Position, fmt.Sprintf("%s has no column %s (-table.field.position)", t, c.Position))
 	case t.Mode == "" && t.unusablePosition() == "":

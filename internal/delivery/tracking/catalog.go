@@ -1,14 +1,15 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -17,8 +18,9 @@ type Table struct {
 	OID          uint32
 	Schema, Name string
 	Partitioned  bool
-	Unlogged     bool   // it or one of its partitions
-	Cascade      string // a foreign key that deletes its rows, or ""
+	Partition    bool       // of a table that is not an outbox; it cannot be tracked
+	Unlogged     bool       // it or one of its partitions
+	cascade      foreignKey // that deletes its rows; zero if there is none
 
 	MayRead     bool
 	RowSecurity bool   // applies to this role
@@ -38,6 +40,12 @@ type Table struct {
 	Owner string // of the lease
 }
 
+// foreignKey is a constraint of an outbox or of one of its members.
+type foreignKey struct {
+	name  string
+	table replication.Name
+}
+
 func (t *Table) Quoted() string { return pgx.Identifier{t.Schema, t.Name}.Sanitize() }
 
 // String is the table's name as options take it.
@@ -49,21 +57,21 @@ func (t *Table) Hazards() (hazards []string) {
 		hazards = append(hazards, "the outbox or one of its partitions is UNLOGGED, so a PostgreSQL crash or failover loses its undelivered events; "+
 			"run ALTER TABLE ... SET LOGGED")
 	}
-	if t.Cascade != "" {
+	if key := t.cascade; key.name != "" {
 		hazards = append(hazards, fmt.Sprintf("foreign key %s has ON DELETE CASCADE, so deleting a referenced row deletes events that may not have been polled; "+
-			"run ALTER TABLE %s DROP CONSTRAINT %s", t.Cascade, t.Quoted(), replication.Quote(t.Cascade)))
+			"run %s", key.name, repair.WithLockTimeout("ALTER TABLE "+key.table.SQL()+" DROP CONSTRAINT "+replication.Quote(key.name))))
 	}
 	return hazards
 }
 
 const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = 'p',
-		c.relpersistence = 'u',
+		c.relispartition, c.relpersistence = 'u',
 		has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid),
 		coalesce(format_type(a.atttypid, NULL), ''), coalesce(a.attnotnull, false), coalesce(s.seqrelid::regclass::text, ''),
 		coalesce(s.looks, false), coalesce(s.seqcache, 0), coalesce(s.seqincrement, 0),
 		coalesce(s.seqrelid, 0),
 		CASE WHEN c.relhastriggers OR c.relkind = 'p' THEN coalesce((SELECT min(conname::text) FROM pg_catalog.pg_constraint
-			WHERE conrelid = c.oid AND confdeltype = 'c'), '') ELSE '' END,
+			WHERE conrelid = c.oid AND confdeltype = 'c' AND conparentid = 0), '') ELSE '' END,
 		EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid AND i.indkey[0] = a.attnum AND i.indisvalid AND i.indpred IS NULL)
 	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 	LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $1 AND NOT a.attisdropped
@@ -71,14 +79,19 @@ const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind = '
 		LEFT JOIN pg_catalog.pg_attrdef f ON f.adrelid = c.oid AND f.adnum = a.attnum
 		WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = c.oid AND d.refobjsubid = a.attnum
 			AND (a.attidentity <> '' OR pg_get_expr(f.adbin, f.adrelid) LIKE 'nextval(%') LIMIT 1) s ON true
-	WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition ORDER BY 2, 3`
+	WHERE c.relkind IN ('r', 'p') ORDER BY 2, 3`
 
 // Find returns the outbox tables, with what the progress table says about them.
 func (c *Config) Find(ctx context.Context, conn *pgx.Conn) ([]*Table, error) {
 	var found []*Table
 	var t Table
-	err := replication.EachRow(ctx, conn, []any{&t.OID, &t.Schema, &t.Name, &t.Partitioned, &t.Unlogged, &t.MayRead, &t.RowSecurity,
-		&t.Column, &t.NotNull, &t.Sequence, &t.MayLook, &t.Cache, &t.Step, &t.SequenceOID, &t.Cascade, &t.Indexed}, func() error {
+	var cascade string
+	cascades := map[uint32]foreignKey{}
+	err := replication.EachRow(ctx, conn, []any{&t.OID, &t.Schema, &t.Name, &t.Partitioned, &t.Partition, &t.Unlogged, &t.MayRead, &t.RowSecurity,
+		&t.Column, &t.NotNull, &t.Sequence, &t.MayLook, &t.Cache, &t.Step, &t.SequenceOID, &cascade, &t.Indexed}, func() error {
+		if cascade != "" {
+			cascades[t.OID] = foreignKey{cascade, replication.Name{Schema: t.Schema, Table: t.Name}}
+		}
 		if c.Tables.Match(t.Schema, t.Name) && t.String() != c.Progress.String() {
 			one := t
 			found = append(found, &one)
@@ -88,11 +101,11 @@ func (c *Config) Find(ctx context.Context, conn *pgx.Conn) ([]*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look up the outbox tables: %w", err)
 	}
-	return withoutMembers(ctx, conn, found)
+	return withoutMembers(ctx, conn, found, cascades)
 }
 
-// withoutMembers removes the tables whose rows belong to another outbox, and notes unlogged members.
-func withoutMembers(ctx context.Context, conn *pgx.Conn, matched []*Table) ([]*Table, error) {
+// withoutMembers removes the tables whose rows belong to another outbox, and notes the hazards of the members.
+func withoutMembers(ctx context.Context, conn *pgx.Conn, matched []*Table, cascades map[uint32]foreignKey) ([]*Table, error) {
 	oids := make([]uint32, len(matched))
 	for i, t := range matched {
 		oids[i] = t.OID
@@ -104,7 +117,10 @@ func withoutMembers(ctx context.Context, conn *pgx.Conn, matched []*Table) ([]*T
 	var tables []*Table
 	for _, t := range matched {
 		if members, isOutbox := outboxes[t.OID]; isOutbox {
-			t.Unlogged = t.Unlogged || slices.ContainsFunc(members, func(m outboxtable.Member) bool { return m.Unlogged })
+			t.cascade = cascades[t.OID]
+			for _, m := range members {
+				t.Unlogged, t.cascade = t.Unlogged || m.Unlogged, cmp.Or(t.cascade, cascades[m.OID])
+			}
 			tables = append(tables, t)
 		}
 	}
@@ -131,11 +147,11 @@ func refuseStandby(ctx context.Context, conn *pgx.Conn) error {
 
 // indexes is the statement that makes the index.
 func (c *Config) indexes(t *Table) string {
-	concurrently := "CONCURRENTLY "
-	if t.Partitioned {
-		concurrently = "" // PostgreSQL cannot
+	on := "ON " + t.Quoted() + " (" + replication.Quote(c.Position) + ")"
+	if t.Partitioned { // PostgreSQL cannot build it concurrently
+		return repair.WithLockTimeout("CREATE INDEX " + on)
 	}
-	return "CREATE INDEX " + concurrently + "ON " + t.Quoted() + " (" + replication.Quote(c.Position) + ")"
+	return "CREATE INDEX CONCURRENTLY " + on
 }
 
 func Remedy(err error, sql ...string) error { return &replication.Remedy{Err: err, SQL: sql} }

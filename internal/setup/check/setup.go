@@ -57,7 +57,7 @@ func (n *notes) dueSetup() string {
 
 // These match the statements that -setup also executes.
 var (
-	preparesTable = regexp.MustCompile(`^(CREATE INDEX|GRANT USAGE ON SCHEMA|GRANT SELECT)\b`)
+	preparesTable = regexp.MustCompile(`(^|; )CREATE INDEX |^(GRANT USAGE ON SCHEMA|GRANT SELECT)\b`)
 	publishes     = regexp.MustCompile(`^(CREATE PUBLICATION|ALTER PUBLICATION \S+ ADD TABLE) [^;]*$`)
 )
 
@@ -107,7 +107,7 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 // newColumn puts a warning before the first repair that would add a position column.
 func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*tracking.Table) error {
 	at := slices.IndexFunc(n.found, runsSetup)
-	lacking := slices.IndexFunc(tables, func(t *tracking.Table) bool { return t.Column == "" })
+	lacking := slices.IndexFunc(tables, func(t *tracking.Table) bool { return t.Column == "" && !t.Partition })
 	if at < 0 || lacking < 0 {
 		return nil
 	}

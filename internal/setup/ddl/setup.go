@@ -42,7 +42,8 @@ func (s *Setup) Inspect(ctx context.Context, cfg tracking.Config) error {
 		return err
 	}
 	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	s.Existing, err = cfg.Find(ctx, conn)
+	found, err := cfg.Find(ctx, conn)
+	s.Existing = slices.DeleteFunc(found, func(t *tracking.Table) bool { return t.Partition })
 	return err
 }
 
