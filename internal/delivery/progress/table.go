@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -91,7 +92,7 @@ func (t *Table) foreignDefault(sequence string) error {
 	return &replication.Remedy{
 		Err: replication.Configuration.Problem("polling_setup", "column %s of %s owns sequence %s, but its default uses %s, so reused positions would go unnoticed",
 			t.Position, t.Name, t.Sequence, sequence),
-		SQL: []string{"ALTER SEQUENCE " + t.Sequence + " OWNED BY NONE", "ALTER SEQUENCE " + sequence + t.SQL(" OWNED BY $outbox.$position")},
+		SQL: []string{repair.WithLockTimeout("ALTER SEQUENCE " + t.Sequence + " OWNED BY NONE; ALTER SEQUENCE " + sequence + t.SQL(" OWNED BY $outbox.$position"))},
 	}
 }
 
