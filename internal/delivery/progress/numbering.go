@@ -196,7 +196,8 @@ func (s Store) Repair(t *Table, row *Row) string {
 	clearState := ""
 	if row.Migrated {
 		clearState = `, doubt = NULL, state = jsonb_strip_nulls(jsonb_build_object('repaired', true, ` +
-			`'recover', state -> 'recover', 'acked_above', state -> 'acked_above', 'renumbered', state -> 'renumbered'))`
+			`'recover', state -> 'recover', 'acked_above', state -> 'acked_above', 'renumbered', state -> 'renumbered', ` +
+			`'first_oid', state -> 'first_oid', 'first_lsn', state -> 'first_lsn'))`
 	}
 	return t.SQL(lockWritersSQL+
 		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, done, 1)) FROM $progress WHERE $mine; `+
