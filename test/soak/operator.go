@@ -117,8 +117,7 @@ func isReady(ctx context.Context, proc *procs.Proc) bool {
 func (r *round) checkMode(ctx context.Context) error {
 	mode := r.mode()
 	err := r.withConn(ctx, func(conn *pgx.Conn) error {
-		var exists bool
-		if err := conn.QueryRow(ctx, `SELECT to_regclass('outbox_relay') IS NOT NULL`).Scan(&exists); err != nil || !exists {
+		if exists, err := hasProgressTable(ctx, conn); !exists {
 			return err
 		}
 		return conn.QueryRow(ctx, `SELECT max(mode) FROM outbox_relay`).Scan(&mode)
