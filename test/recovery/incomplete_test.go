@@ -90,6 +90,15 @@ func (r *rig) insertThenDelete() {
 	r.Exec(r.InsertSQL() + `; DELETE FROM outbox WHERE position = currval('outbox_position_seq')`)
 }
 
+// The stream carries such a row, but polling would not read it.
+func TestPositionBelowOneIsReported(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{FakeKafka: true})
+	r.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload, position) OVERRIDING SYSTEM VALUE
+		VALUES (gen_random_uuid(), $1, 'zero', 'Changed', '{"version": 1}', 0)`, r.AggregateType("public"))
+	r.requireWarning("below 1")
+}
+
 func TestInsertThenDelete(t *testing.T) {
 	t.Parallel()
 	const reason = "right after they are inserted"
