@@ -76,7 +76,7 @@ const (
 func consumeSlot(sql string) action {
 	return func(ctx context.Context, r *round, f fault) error {
 		pause(ctx, f.lasts/2)
-		if err := r.transaction(ctx, r.insertEventsSQL("outbox", "before the slot moves")); err != nil { // the load may be a trickle
+		if err := r.transaction(ctx, unlessLocked(r.insertEventsSQL("outbox", "before the slot moves"))); err != nil { // the load may be a trickle
 			return err
 		}
 		if err := r.exec(ctx, sql, r.name); err != nil {

@@ -92,3 +92,8 @@ func hasProgressTable(ctx context.Context, conn *pgx.Conn) (exists bool, err err
 	err = conn.QueryRow(ctx, `SELECT to_regclass('outbox_relay') IS NOT NULL`).Scan(&exists)
 	return exists, err
 }
+
+// unlessLocked gives up on a statement that waits for a lock. whenDrained holds one until the relays have caught up.
+func unlessLocked(sql string) string {
+	return `DO $$ BEGIN SET LOCAL lock_timeout = '1s'; ` + sql + `; EXCEPTION WHEN lock_not_available THEN NULL; END $$`
+}
