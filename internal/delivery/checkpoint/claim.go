@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -34,9 +33,7 @@ func (s *Session) load(ctx context.Context) (rows []progress.Row, err error) {
 	case !slices.ContainsFunc(rows, polled):
 		return rows, nil
 	case slices.ContainsFunc(rows, func(r progress.Row) bool { return !polled(r) }):
-		return nil, s.cfg.Problem("polling_setup", tracking.Remedy(
-			errors.New("the progress rows name different modes; polling all tables first is safe, but may send duplicates"),
-			s.cfg.Fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(s.cfg.Name)))
+		return nil, s.cfg.MixedModes()
 	}
 	return nil, tracking.ErrModeChanged
 }

@@ -15,7 +15,7 @@ import (
 func (s *Session) Leave(ctx context.Context, acked func() pglogrepl.LSN, blocked func(error)) error {
 	r := &runner{Session: s, acked: acked}
 	return r.loop(ctx, func() bool {
-		obstacle, based := s.storeErr, len(s.tables) > 0
+		obstacle, based := errors.Join(s.storeErr, s.setupErr), len(s.tables) > 0
 		for _, t := range s.tables {
 			obstacle, based = errors.Join(obstacle, t.failure), based && t.based
 			if !t.based {

@@ -102,9 +102,7 @@ func (c *Config) loadRows(ctx context.Context, conn *pgx.Conn, load func(context
 		case r.Halted != "":
 			return nil, Changed(errors.New(r.Halted))
 		case r.Mode != rows[0].Mode:
-			return nil, c.Problem("polling_setup", Remedy(
-				fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first is safe, but may send duplicates", c.Name, c.Progress),
-				c.Fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(c.Name)))
+			return nil, c.MixedModes()
 		}
 		if _, isWanted := slices.BinarySearch(wanted, r.OID); isWanted {
 			found[r.OID] = &r
@@ -117,6 +115,13 @@ func (c *Config) loadRows(ctx context.Context, conn *pgx.Conn, load func(context
 		return nil, ErrModeChanged
 	}
 	return found, nil
+}
+
+// MixedModes is the error for progress rows that disagree about the mode.
+func (c *Config) MixedModes() error {
+	return c.Problem("polling_setup", Remedy(
+		fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first is safe, but may send duplicates", c.Name, c.Progress),
+		c.Fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(c.Name)))
 }
 
 // Leader returns the other relay that holds the lease, and for how long. held is false if none does.

@@ -126,6 +126,22 @@ func (c *Config) ReleaseAll(ctx context.Context, conn *pgx.Conn, writes []Write,
 	if err != nil {
 		return Passing(fmt.Errorf("update %s: %w", c.Progress, err))
 	}
+	if !slices.ContainsFunc(writes, func(w Write) bool { return w.Row.mode != mode }) {
+		return nil
+	}
+	return c.requireMode(ctx, conn, mode)
+}
+
+// requireMode fails a switch that would leave out a table, such as one that has just been set up.
+func (c *Config) requireMode(ctx context.Context, conn *pgx.Conn, mode Mode) error {
+	var leftOut bool
+	err := conn.QueryRow(ctx, c.Fill(`SELECT EXISTS (SELECT FROM $progress WHERE name = $1 AND mode <> $2)`), c.Name, string(mode)).Scan(&leftOut)
+	switch {
+	case err != nil:
+		return Passing(fmt.Errorf("read %s: %w", c.Progress, err))
+	case leftOut:
+		return Changed(fmt.Errorf("the set of outbox tables changed during the switch to %s", mode))
+	}
 	return nil
 }
 
