@@ -27,3 +27,18 @@ func TestWrongOptionKeepsTheBacklog(t *testing.T) {
 	r.records(t, "r1")
 	p.Stop(t)
 }
+
+// The option names a column that exists, so only a row shows that it is the wrong one.
+func TestAdviceForUnroutableRowBeginsWithTheOptions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, outboxTable, `ALTER TABLE outbox ADD unused text`)
+	r.stream(t).Stop(t)
+	r.insert(t, "r1")
+	p := r.launch(t, "-route.by.field=unused")
+	p.MustEnd(t, exitHuman, "To skip this event")
+	if before, _, _ := strings.Cut(p.Stderr(), "To send such events"); !strings.Contains(before, "correct it and restart") {
+		t.Errorf("the first remedy keeps the event from its topic:\n%s", p.Stderr())
+	}
+	r.stream(t)
+	r.records(t, "r1")
+}

@@ -50,9 +50,9 @@ func (o Origin) Rejected(record *kafka.RecordError) error {
 
 // eventAdvice lists the remedies for an event that cannot be sent.
 func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
-	var advice string
+	advice := "\nIf an option or a setting of Kafka is the cause, correct it and restart; the event is kept."
 	if canDeadLetter {
-		advice = "\nTo send such events to a dead-letter topic, restart with:\n\t-errors.tolerance all -errors.deadletterqueue.topic.name TOPIC"
+		advice += "\nTo send such events to a dead-letter topic, restart with:\n\t-errors.tolerance all -errors.deadletterqueue.topic.name TOPIC"
 	}
 	if flags := o.skipFlags(at, id); flags != "" {
 		advice += "\nTo skip this event, restart once with:\n\t" + flags
