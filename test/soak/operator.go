@@ -252,6 +252,9 @@ func (r *round) restartRelays(ctx context.Context, newOptions bool) error {
 
 // execute runs a repair, which is SQL or a shell command, and returns its output.
 func (r *round) execute(ctx context.Context, repair string) (string, error) {
+	if strings.HasPrefix(repair, "SELECT pg_drop_replication_slot(") { // the other relay may have taken the slot over
+		return "", r.exec(ctx, dropSlotSQL, r.name)
+	}
 	dsn := r.stand.postgres.DSN(r.name)
 	cmd := exec.CommandContext(ctx, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn, "-c", repair)
 	if strings.HasPrefix(repair, "outbox-relay ") {
