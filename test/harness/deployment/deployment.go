@@ -7,6 +7,7 @@ package deployment
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -36,14 +37,14 @@ const Timeout = proctest.Patience
 const Columns = `id uuid NOT NULL, aggregatetype varchar(255) NOT NULL, aggregateid varchar(255) NOT NULL, type varchar(255) NOT NULL, payload jsonb`
 
 const (
-	database      = "postgres"
-	partitions    = 3
-	prunerPackage = "github.com/outbox-relay/outbox-relay/cmd/outbox-pruner"
-	relayConfig   = "outbox-relay.conf"
-	prunerConfig  = "outbox-pruner.conf"
+	database     = "postgres"
+	partitions   = 3
+	relayConfig  = "outbox-relay.conf"
+	prunerConfig = "outbox-pruner.conf"
+	sharedConfig = "outbox.conf"
 )
 
-// Config describes a deployment. The zero value is Debezium's table on the default server.
+// Config describes a deployment. The zero value is one outbox on the default server.
 type Config struct {
 	Server pgserver.Config
 	// Schemas each have a table named outbox, with its own writers and topic. The default is public.
@@ -78,40 +79,72 @@ type Deployment struct {
 	appLink   *faultproxy.Proxy
 	kafka     brokers
 	app       application
+
+	relayConfig  string // file names in Dir
+	prunerConfig string
 }
 
-// New creates the tables, the relay's role, the publication, the topics and the configuration files.
+// Recommended returns the installation that the manual recommends: one file, outbox.conf, for both programs, and a
+// database that -setup has prepared. Without Config.Table, -setup also creates the outboxes, so slot recovery is on.
+func Recommended(t *testing.T, config Config) *Deployment {
+	t.Helper()
+	d := newDeployment(t, config)
+	d.relayConfig, d.prunerConfig = sharedConfig, sharedConfig
+	options := d.relayOptions()
+	for _, option := range prunerOptions {
+		options = append(options, "pruner."+option)
+	}
+	d.writeConfig(sharedConfig, append(options, config.Options...))
+	d.createSchemas()
+	d.SetUp()
+	d.createLedger()
+	return d
+}
+
+// New returns an installation that was prepared by hand, as before -setup existed: Debezium's table, the relay's role,
+// the publication, and a file for each program, outbox-relay.conf and outbox-pruner.conf.
 func New(t *testing.T, config Config) *Deployment {
+	t.Helper()
+	config.Table = cmp.Or(config.Table, `CREATE TABLE outbox (`+Columns+`, PRIMARY KEY (id))`)
+	d := newDeployment(t, config)
+	d.relayConfig, d.prunerConfig = relayConfig, prunerConfig
+	d.writeConfig(relayConfig, append(d.relayOptions(), config.Options...))
+	d.writeConfig(prunerConfig, append([]string{"database.url=" + dsn("outbox_pruner", d.relayLink, nil), d.tableOption()}, prunerOptions...))
+	d.createSchemas()
+	d.createLedger()
+	d.Exec(`CREATE ROLE outbox_relay LOGIN REPLICATION;
+		CREATE PUBLICATION outbox_relay FOR TABLE ` + strings.Join(d.tables(), ", ") + ` WITH (publish_via_partition_root = true)`)
+	return d
+}
+
+// newDeployment starts the servers and creates the topics.
+func newDeployment(t *testing.T, config Config) *Deployment {
 	t.Helper()
 	need.Tool(t, "psql")
 	if config.Schemas == nil {
 		config.Schemas = []string{"public"}
 	}
-	if config.Table == "" {
-		config.Table = `CREATE TABLE outbox (` + Columns + `, PRIMARY KEY (id))`
-	}
 	d := &Deployment{t: t, config: config, Dir: t.TempDir(), prefix: kafkatest.UniquePrefix(t)}
 	d.Server = pgtest.New(t, config.Server)
 	d.relayLink, d.appLink = faultproxy.New(t, address(d.Server)), faultproxy.New(t, address(d.Server))
 	d.startKafka()
-	d.createSchema()
+	return d
+}
 
-	tables := "table.include.list=" + strings.Join(d.tables(), ",")
-	d.writeConfig(relayConfig, append([]string{
+var prunerOptions = []string{"web.listen-address=127.0.0.1:0", "retention=0s", "pause=1ms"}
+
+func (d *Deployment) relayOptions() []string {
+	return []string{
 		"database.url=" + dsn("outbox_relay", d.relayLink, nil),
 		"bootstrap.servers=" + d.kafka.bootstrap,
 		"web.listen-address=127.0.0.1:0",
 		"lease.duration=3s",
-		tables,
-	}, config.Options...))
-	d.writeConfig(prunerConfig, []string{
-		"database.url=" + dsn("outbox_pruner", d.relayLink, nil),
-		"web.listen-address=127.0.0.1:0",
-		"retention=0s",
-		"pause=1ms",
-		tables,
-	})
-	return d
+		d.tableOption(),
+	}
+}
+
+func (d *Deployment) tableOption() string {
+	return "table.include.list=" + strings.Join(d.tables(), ",")
 }
 
 func address(server *pgserver.Server) string { return fmt.Sprintf("127.0.0.1:%d", server.Port()) }
@@ -133,14 +166,20 @@ func (d *Deployment) AggregateType(schema string) string { return d.prefix + sch
 // Topic receives the events of a schema's table.
 func (d *Deployment) Topic(schema string) string { return load.Topic(d.AggregateType(schema)) }
 
-func (d *Deployment) createSchema() {
+func (d *Deployment) createSchemas() {
 	d.t.Helper()
-	d.Exec(`CREATE ROLE outbox_relay LOGIN REPLICATION;` + ledgerSQL)
 	for _, schema := range d.config.Schemas {
-		d.Exec(fmt.Sprintf(`CREATE SCHEMA IF NOT EXISTS %[1]s; SET search_path = %[1]s; %[2]s;
-			CREATE TRIGGER ledger AFTER INSERT ON outbox FOR EACH ROW EXECUTE FUNCTION audit.append()`, schema, d.config.Table))
+		d.Exec(fmt.Sprintf(`CREATE SCHEMA IF NOT EXISTS %[1]s; SET search_path = %[1]s; %[2]s`, schema, d.config.Table))
 	}
-	d.Exec(`CREATE PUBLICATION outbox_relay FOR TABLE ` + strings.Join(d.tables(), ", ") + ` WITH (publish_via_partition_root = true)`)
+}
+
+func (d *Deployment) createLedger() {
+	d.t.Helper()
+	sql := ledgerSQL
+	for _, table := range d.tables() {
+		sql += `; CREATE TRIGGER ledger AFTER INSERT ON ` + table + ` FOR EACH ROW EXECUTE FUNCTION audit.append()`
+	}
+	d.Exec(sql)
 }
 
 func (d *Deployment) writeConfig(name string, lines []string) {
@@ -156,7 +195,7 @@ func (d *Deployment) Context() context.Context { return wait.Context(d.t, Timeou
 // Env is the environment that the manuals assume: the programs on the PATH, and ADMIN_URL.
 func (d *Deployment) Env() []string {
 	d.t.Helper()
-	proctest.Build(d.t, prunerPackage)
+	proctest.Build(d.t, procs.PrunerPackage)
 	programs := filepath.Dir(proctest.Build(d.t, procs.RelayPackage))
 	return []string{"PATH=" + programs + ":" + os.Getenv("PATH"), "ADMIN_URL=" + d.AdminURL()}
 }
@@ -184,29 +223,35 @@ func (d *Deployment) MustShell(script string) (output string) {
 	return output
 }
 
+// SetUp runs -setup as the superuser, and returns its output.
+func (d *Deployment) SetUp(args ...string) (output string) {
+	d.t.Helper()
+	return d.MustShell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config ` + d.relayConfig + " -setup " + strings.Join(args, " "))
+}
+
 const applySQL = ` | psql "$ADMIN_URL" -X -q -v ON_ERROR_STOP=1`
 
 // ApplyDDL runs the relay's setup SQL for the configured options, as the superuser.
 func (d *Deployment) ApplyDDL(args ...string) {
 	d.t.Helper()
-	d.MustShell("outbox-relay -config " + relayConfig + " -print-ddl " + strings.Join(args, " ") + applySQL)
+	d.MustShell("outbox-relay -config " + d.relayConfig + " -print-ddl " + strings.Join(args, " ") + applySQL)
 }
 
 // SetUpPruner runs the pruner's setup SQL.
 func (d *Deployment) SetUpPruner() {
 	d.t.Helper()
-	d.MustShell("outbox-pruner -config " + prunerConfig + " -print-sql" + applySQL)
+	d.MustShell("outbox-pruner -config " + d.prunerConfig + " -print-sql" + applySQL)
 }
 
 // Relay starts the relay with its configuration file, and waits for nothing.
 func (d *Deployment) Relay(args ...string) *proctest.Relay {
 	d.t.Helper()
-	return proctest.Launch(d.t, procs.Config{Dir: d.Dir, Args: append([]string{"-config", relayConfig}, args...)})
+	return proctest.Launch(d.t, procs.Config{Dir: d.Dir, Args: append([]string{"-config", d.relayConfig}, args...)})
 }
 
 // Pruner starts the pruner with its configuration file, and waits for nothing.
 func (d *Deployment) Pruner(args ...string) *procs.Proc {
 	d.t.Helper()
-	path := proctest.Build(d.t, prunerPackage)
-	return proctest.StartProgram(d.t, procs.Config{Path: path, Dir: d.Dir, Args: append([]string{"-config", prunerConfig}, args...)})
+	path := proctest.Build(d.t, procs.PrunerPackage)
+	return proctest.StartProgram(d.t, procs.Config{Path: path, Dir: d.Dir, Args: append([]string{"-config", d.prunerConfig}, args...)})
 }

@@ -9,8 +9,11 @@ import (
 	"strings"
 )
 
-// RelayPackage is the import path of the relay's program.
-const RelayPackage = "github.com/outbox-relay/outbox-relay/cmd/outbox-relay"
+// The import paths of the programs.
+const (
+	RelayPackage  = "github.com/outbox-relay/outbox-relay/cmd/outbox-relay"
+	PrunerPackage = "github.com/outbox-relay/outbox-relay/cmd/outbox-pruner"
+)
 
 // Build puts a program of this module, built with the given flags, into dir and returns its path. It must be called from
 // inside the module, as tests are. go run keeps what it has linked, which go build does not, and has cp run it.
