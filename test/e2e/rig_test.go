@@ -34,7 +34,7 @@ type setup struct {
 	dead   bool             // no broker is there
 	fake   []kfake.Opt      // if set, the brokers are inside the test
 	table  string           // DDL of the table outbox; empty for Debezium's default columns
-	plain  bool             // without the race detector
+	plain  bool             // without the race detector, also in CI
 }
 
 // rig is what stands around the relays of one test: a database with an outbox, a slot nobody else uses, two aggregate
@@ -112,7 +112,7 @@ func (r *rig) read(t testing.TB, topics ...string) *judge.Consumer {
 func (r *rig) launch(t testing.TB, extra ...string) *proctest.Relay {
 	t.Helper()
 	flags := []string{"-race"}
-	if r.plain {
+	if r.plain || !proctest.RaceEnabled() {
 		flags = nil
 	}
 	args := []string{"-database.url", r.db.DSN, "-slot.name", r.slot, "-bootstrap.servers", r.bootstrap}

@@ -36,7 +36,7 @@ type Proc struct {
 }
 
 // raceEnds makes a program that was built with the race detector end at the first race that it meets.
-const raceEnds = "GORACE=halt_on_error=1 exitcode=66"
+const raceEnds = "GORACE=halt_on_error=1 exitcode=66 atexit_sleep_ms=0"
 
 // Start runs a program. The caller must call Close.
 func Start(config Config) (*Proc, error) {

@@ -17,8 +17,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/shared"
 )
 
-const buildTimeout = 5 * time.Minute // a cold build cache on a busy machine
-
 // built are the programs that the tests of this program share.
 var built = shared.Server[*programs, struct{}]{Name: "folder of programs", Timeout: time.Minute, Start: newPrograms}
 
@@ -56,9 +54,7 @@ func Build(t testing.TB, pkg string, flags ...string) string {
 	if path, ok := p.paths[key]; ok {
 		return path
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), buildTimeout)
-	defer cancel()
-	path, err := procs.Build(ctx, pkg, filepath.Join(p.dir, strings.Join(flags, "")), flags...)
+	path, err := procs.Build(t.Context(), pkg, filepath.Join(p.dir, strings.Join(flags, "")), flags...)
 	if err != nil {
 		t.Fatal(err)
 	}

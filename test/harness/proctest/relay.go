@@ -24,11 +24,12 @@ type Relay struct {
 	Addr string // of its HTTP endpoint, after Listening
 }
 
-// Launch starts a relay and waits for nothing. An empty path is that of the ordinary program.
+// Launch starts a relay and waits for nothing. An empty path is that of the ordinary program, unless the suite calls
+// DetectRaces.
 func Launch(t testing.TB, config procs.Config) *Relay {
 	t.Helper()
 	if config.Path == "" {
-		config.Path = Build(t, procs.RelayPackage)
+		config.Path = Build(t, procs.RelayPackage, launchFlags...)
 	}
 	config.Args = append([]string{"-web.listen-address", "127.0.0.1:0"}, config.Args...) // of an option given twice the last one counts
 	return &Relay{Proc: StartProgram(t, config)}
