@@ -52,16 +52,20 @@ func forgetEnvironment() {
 	}
 }
 
-// startTimeout is for a slow network that fetches PostgreSQL, and then again for the relay's startup. The build has no limit.
+// startTimeout bounds the startup of PostgreSQL, and then that of the relay. The download and the build have no limit.
 const startTimeout = 5 * time.Minute
 
 // run starts the parts, each after those it needs, and sells until ctx is done.
 func run(ctx context.Context, out io.Writer, o options) (err error) {
-	starting, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	fmt.Fprintln(out, "starting PostgreSQL (downloaded once if none is installed) ...")
 	// A commit waits for the disk, as it would in production; the test servers of this package skip that.
-	database, err := pgserver.Start(starting, pgserver.Config{Settings: map[string]string{"fsync": "on", "full_page_writes": "on"}})
+	config := pgserver.Config{Settings: map[string]string{"fsync": "on", "full_page_writes": "on"}}
+	if err := pgserver.Prepare(ctx, config); err != nil {
+		return err
+	}
+	starting, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	database, err := pgserver.Start(starting, config)
 	if err != nil {
 		return err
 	}

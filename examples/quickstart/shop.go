@@ -18,7 +18,7 @@ import (
 
 const (
 	metadataAge  = 100 * time.Millisecond // to find the topic soon after the relay has made it
-	drainTimeout = 30 * time.Second       // for events under way to arrive; they take milliseconds
+	drainTimeout = 30 * time.Second       // for the next event in flight to arrive; it takes milliseconds
 	onceOrders   = 200                    // orders that -once writes
 	onceItems    = 3                      // items added to each of them, for 1,000 events in all
 )
@@ -97,13 +97,16 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 		case <-relayEnded:
 			err = errEnded
 		case <-stopping:
-			stopping, late = nil, time.After(drainTimeout)
+			stopping = nil
 			tick.Stop()
 		case <-late:
 			err = fmt.Errorf("%d events have not arrived", s.pending())
 		}
 		if err != nil {
 			return err
+		}
+		if stopping == nil {
+			late = time.After(drainTimeout)
 		}
 	}
 	return nil

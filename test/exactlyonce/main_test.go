@@ -17,6 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	proctest.DetectRaces()
 	goleak.VerifyTestMain(proctest.WithShared(sharedBroker.StopAfter(pgtest.WithShared(m))))
 }
 
@@ -43,7 +44,8 @@ const (
 
 var sharedBroker = shared.Server[*broker, struct{}]{
 	Name:    "Kafka broker",
-	Timeout: 8 * time.Minute,
+	Timeout: 4 * time.Minute,
+	Fetch:   func(ctx context.Context, _ struct{}) error { return kafkaserver.Prepare(ctx, kafkaserver.Config{}) },
 	Start:   startBroker,
 	Log:     func(b *broker) string { return b.LogTail(0, 10) },
 }

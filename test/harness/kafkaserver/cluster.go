@@ -23,7 +23,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/child"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
-	"github.com/outbox-relay/outbox-relay/test/harness/maven"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -52,32 +51,11 @@ type Cluster struct {
 // Start fetches the broker's jars if needed, and starts a cluster. ctx bounds the start alone, not the life of the
 // cluster. The caller must call Close.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
-	java, err := exec.LookPath("java")
-	if err != nil {
-		return nil, ErrNoJava
-	}
-	if config.Version != "" {
-		jars, err := fetchOlder(ctx, config.Version)
-		if err != nil {
-			return nil, err
-		}
-		return start(ctx, config, java, jars, "-Xshare:auto")
-	}
-	jars, err := Fetch(ctx)
+	in, err := install(ctx, config.Version)
 	if err != nil {
 		return nil, err
 	}
-	classes, err := maven.Classes(ctx, java, jars, func(ctx context.Context, flag string) error {
-		c, err := start(ctx, Config{}, java, jars, flag)
-		if err != nil {
-			return err
-		}
-		return errors.Join(c.Stop(ctx, 0), c.Close())
-	})
-	if err != nil {
-		return nil, err
-	}
-	return start(ctx, config, java, jars, classes)
+	return start(ctx, config, in.java, in.jars, in.classes)
 }
 
 func start(ctx context.Context, config Config, java, jars, classes string) (*Cluster, error) {

@@ -21,7 +21,7 @@ const (
 )
 
 var one = shared.Server[*kafkaserver.Cluster, kafkaserver.Config]{
-	Name: "Kafka cluster", Timeout: 8 * time.Minute, // enough to fetch the jars once over a slow line
+	Name: "Kafka cluster", Timeout: 4 * time.Minute, Fetch: kafkaserver.Prepare,
 	Start: kafkaserver.Start, Log: func(c *kafkaserver.Cluster) (log string) {
 		for i := range c.Addrs() {
 			log += c.LogTail(i, 20) + "\n"

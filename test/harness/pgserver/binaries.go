@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // EnvVersion is the environment variable that chooses a major version, 14 to 19.
@@ -38,7 +39,7 @@ func FindMajor(ctx context.Context, major int) (Binaries, error) {
 		}
 		major = n
 	}
-	for _, b := range installed(ctx) {
+	for _, b := range installed() {
 		if major == 0 || b.Major == major {
 			return b, nil
 		}
@@ -54,20 +55,23 @@ func FindMajor(ctx context.Context, major int) (Binaries, error) {
 }
 
 // installed lists what the machine has, newest first: Debian's folders (which are not on the PATH), then the PATH.
-func installed(ctx context.Context) []Binaries {
+func installed() []Binaries { return slices.Clone(probeInstalled()) }
+
+// probeInstalled runs once, because every server that a test starts needs its result.
+var probeInstalled = sync.OnceValue(func() []Binaries {
 	dirs, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is constant and well-formed
 	if path, err := exec.LookPath("postgres"); err == nil {
 		dirs = append(dirs, filepath.Dir(path))
 	}
 	var found []Binaries
 	for _, dir := range dirs {
-		if b, err := probe(ctx, dir); err == nil {
+		if b, err := probe(context.Background(), dir); err == nil {
 			found = append(found, b)
 		}
 	}
 	slices.SortStableFunc(found, func(a, b Binaries) int { return b.Major - a.Major })
 	return found
-}
+})
 
 var versionPattern = regexp.MustCompile(`\(PostgreSQL\) (\d+)`)
 

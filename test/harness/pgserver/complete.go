@@ -18,7 +18,7 @@ const newestOnCondaForge = 18
 // binaries lack. It prefers the given major version: an installed one, or conda-forge's build if
 // micromamba is on the PATH. Otherwise it returns the newest installed version.
 func FindComplete(ctx context.Context, major int) (Binaries, error) {
-	complete := slices.DeleteFunc(installed(ctx), func(b Binaries) bool {
+	complete := slices.DeleteFunc(installed(), func(b Binaries) bool {
 		_, err := os.Stat(filepath.Join(b.Dir, "pg_upgrade"))
 		return err != nil
 	})

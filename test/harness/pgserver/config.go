@@ -32,6 +32,12 @@ type Config struct {
 	Files map[string][]byte
 }
 
+// Prepare downloads the server's programs if they are missing, so that Start does not have to.
+func Prepare(ctx context.Context, config Config) error {
+	_, err := config.binaries(ctx)
+	return err
+}
+
 func (c Config) binaries(ctx context.Context) (Binaries, error) {
 	if c.Binaries != nil {
 		return *c.Binaries, nil

@@ -8,12 +8,18 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/shared"
 )
 
-// NewestMajor is the newest supported version of PostgreSQL.
-const NewestMajor = 19
+// The oldest and the newest supported version of PostgreSQL.
+const (
+	OldestMajor = 14
+	NewestMajor = 19
+)
 
 var newest = shared.Server[*pgserver.Server, pgserver.Config]{
 	Name:    "newest PostgreSQL server",
 	Timeout: one.Timeout,
+	Fetch: func(ctx context.Context, _ pgserver.Config) error {
+		return pgserver.Prepare(ctx, pgserver.Config{Major: NewestMajor})
+	},
 	Start: func(ctx context.Context, config pgserver.Config) (*pgserver.Server, error) {
 		config.Major = NewestMajor
 		return pgserver.Start(ctx, config)

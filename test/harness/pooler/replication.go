@@ -34,14 +34,24 @@ const (
 // StartWithReplication is Start with a PgBouncer that accepts replication connections.
 func StartWithReplication(t testing.TB, server *pgserver.Server, mode Mode) (dsn func(database string) string) {
 	t.Helper()
-	if installedSupportsReplication(t.Context()) {
-		return start(t, "pgbouncer", server, mode)
-	}
-	dir, err := cachedir.Entry(t.Context(), "pgbouncer-"+sourceVersion, build)
+	path, err := FindWithReplication(t.Context())
 	if err != nil {
-		need.Missing(t, "PgBouncer 1.23 or later is not installed and could not be built: %v", err)
+		need.Missing(t, "%v", err)
 	}
-	return start(t, filepath.Join(dir, "pgbouncer"), server, mode)
+	return start(t, path, server, mode)
+}
+
+// FindWithReplication returns the path of a PgBouncer that accepts replication connections. If the installed one is too
+// old, the first call on a machine builds one.
+func FindWithReplication(ctx context.Context) (string, error) {
+	if installedSupportsReplication(ctx) {
+		return "pgbouncer", nil
+	}
+	dir, err := cachedir.Entry(ctx, "pgbouncer-"+sourceVersion, build)
+	if err != nil {
+		return "", fmt.Errorf("PgBouncer 1.23 or later is not installed and could not be built: %w", err)
+	}
+	return filepath.Join(dir, "pgbouncer"), nil
 }
 
 func installedSupportsReplication(ctx context.Context) bool {

@@ -24,7 +24,9 @@ type Server[T io.Closer, C any] struct {
 	Name    string        // in messages
 	Timeout time.Duration // bounds the start
 	Start   func(context.Context, C) (T, error)
-	Log     func(T) string // the end of its log, for a test that failed; may be nil
+	// Fetch downloads or builds what Start needs. It runs first, and Timeout does not apply to it. It may be nil.
+	Fetch func(context.Context, C) error
+	Log   func(T) string // the end of its log, for a test that failed; may be nil
 
 	once    sync.Once
 	server  T
@@ -37,10 +39,8 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 	t.Helper()
 	need.FullSuite(t, "a "+s.Name)
 	s.once.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
-		defer cancel()
 		var zero C
-		s.server, s.err = s.Start(ctx, zero)
+		s.server, s.err = s.start(context.Background(), zero)
 		s.started = s.err == nil
 	})
 	if s.err != nil {
@@ -53,9 +53,7 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 func (s *Server[T, C]) New(t testing.TB, config C) T {
 	t.Helper()
 	need.FullSuite(t, "a "+s.Name)
-	ctx, cancel := context.WithTimeout(t.Context(), s.Timeout)
-	defer cancel()
-	server, err := s.Start(ctx, config)
+	server, err := s.start(t.Context(), config)
 	if err != nil {
 		t.Fatalf("start a %s: %v", s.Name, err)
 	}
@@ -68,6 +66,17 @@ func (s *Server[T, C]) New(t testing.TB, config C) T {
 		}
 	})
 	return server
+}
+
+func (s *Server[T, C]) start(ctx context.Context, config C) (server T, err error) {
+	if s.Fetch != nil {
+		if err := s.Fetch(ctx, config); err != nil {
+			return server, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	return s.Start(ctx, config)
 }
 
 // StopAfter wraps m so that the shared server is stopped after the tests.
