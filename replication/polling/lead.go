@@ -18,6 +18,12 @@ func (s *Source) lead(ctx context.Context) (*tracking.Survey, map[uint32]*progre
 		if err != nil {
 			return nil, nil, err
 		}
+		if !s.mayLead(ctx) {
+			if err := s.standBy(ctx); err != nil {
+				return nil, nil, err
+			}
+			continue
+		}
 		requested := time.Now()
 		rows, err := s.cfg.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(survey.Ready))
 		if err != nil {

@@ -221,6 +221,11 @@ func (s *Session) run(ctx context.Context) error {
 			}
 			last = Wait
 			continue
+		case !s.mayLead(ctx):
+			if err := backoff.Sleep(ctx, gateInterval); err != nil {
+				return err
+			}
+			continue
 		case d.Step == last && failure != nil:
 			return failure
 		case d.Step == last: // somebody was faster, and has let go again
