@@ -156,7 +156,7 @@ func TestPublishReplacesOnlyWhatWasMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := read(t, root, pageFile)
-	for _, want := range []string{"111", "333", "first command", "second command", "Measured separately (" + all[1].title + ")"} {
+	for _, want := range []string{"111", "333", "first command", "second command", "| " + all[1].title + " | `second command` |"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}

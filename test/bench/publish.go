@@ -15,7 +15,7 @@ import (
 // The published files, relative to the repository. The page and the chart are generated from the results.
 const (
 	resultsFile = "test/bench/results.json"
-	pageFile    = "docs/benchmark-results.md"
+	pageFile    = "docs/benchmarks.md"
 	chartFile   = "docs/benchmarks.svg"
 )
 
