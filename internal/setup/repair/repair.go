@@ -1,30 +1,13 @@
-// Package repair marks the errors that -setup resolves, so that the log and -check give the same advice.
+// Package repair forwards to internal/repair.
 package repair
 
-import "github.com/outbox-relay/outbox-relay/internal/shell"
+import "github.com/outbox-relay/outbox-relay/internal/repair"
 
-// ColumnHazard is the consequence of adding a column to an application's table.
-const ColumnHazard = "that breaks statements that expect the old columns, such as RETURNING *, COPY without a column list or NEW.* in a trigger, " +
-	"and logical replication subscribers of the table"
+const (
+	LockTimeout  = repair.LockTimeout
+	ColumnHazard = repair.ColumnHazard
+)
 
-// Setup is an error whose repair is -setup with the relay's options.
-type Setup struct {
-	Err error
-	// Position is the column that the setup must add, or "". It does so only with -mode polling or -slot.recover.
-	Position string
-	// Recover means that the column is for slot recovery.
-	Recover bool
-}
+type Setup = repair.Setup
 
-func (s *Setup) Error() string {
-	text := s.Err.Error() + "; run outbox-relay with the same options and -setup"
-	if s.Position == "" {
-		return text
-	}
-	if s.Recover {
-		text += " -slot.recover"
-	}
-	return text + " -table.field.position " + shell.Quote(s.Position)
-}
-
-func (s *Setup) Unwrap() error { return s.Err }
+func WithLockTimeout(statement string) string { return repair.WithLockTimeout(statement) }
