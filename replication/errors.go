@@ -8,10 +8,11 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // Class says who can mend an error.
@@ -196,33 +197,8 @@ func byNetwork(err error) verdict {
 	return verdict{Transient, "other"}
 }
 
-// Remedy is an error with a way out. Its text ends with that, so that the log of a
-// relay that stopped is enough to go on.
-type Remedy struct {
-	Err   error
-	SQL   []string // statements, in their order, for somebody who may
-	Then  string   // what must follow them, "" for nothing
-	Start string   // options to start with once, "" for nothing
-}
-
-func (r *Remedy) Error() string {
-	text, separator := r.Err.Error(), "; "
-	if len(r.SQL) > 0 {
-		text += separator + "run:\n\t" + strings.Join(r.SQL, ";\n\t") + ";"
-		separator = "\n"
-	}
-	if r.Start != "" {
-		text += separator + "start once with:\n\t" + r.Start
-		separator = "\n"
-	}
-	if r.Then != "" {
-		text += separator + "then " + r.Then
-	}
-	return text
-}
-
-// Unwrap returns the error without the way out.
-func (r *Remedy) Unwrap() error { return r.Err }
+// Remedy is an error with its repair, in the fields Err, SQL, Then and Start. Its text ends with the repair.
+type Remedy = repair.Problem
 
 // GiveUpTransaction tells a person how to get past a transaction: the server skips one whose commit record starts before
 // the confirmed position.
