@@ -72,13 +72,6 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// connectTimeout bounds a connect attempt where the connection string does not.
-const connectTimeout = 10 * time.Second
-
-// keepAlive ends a connection within half a minute of which the other side knows nothing any
-// more, so that a query that may take long does not wait for ever.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}
-
 // connConfig returns a fresh configuration for one connection.
 func (c *Config) connConfig() (*pgx.ConnConfig, error) {
 	parsed, err := c.Connect()
@@ -86,15 +79,8 @@ func (c *Config) connConfig() (*pgx.ConnConfig, error) {
 		return nil, err
 	}
 	config := parsed.Copy()
-	config.RuntimeParams["client_encoding"] = "UTF8" // poolers track this one for each client
-	config.RuntimeParams["application_name"] = c.ApplicationName
-	config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	config.StatementCacheCapacity = pgsession.MaxPrepared
+	pgsession.Configure(config, c.ApplicationName)
 	config.MaxProtocolMessageBodyLen = maxMessage
-	config.DialFunc = (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = connectTimeout
-	}
 	if config.ValidateConnect == nil {
 		config.ValidateConnect = onlyPrimary
 	}
@@ -119,14 +105,8 @@ func (c *Config) Dial(ctx context.Context) (*pgx.Conn, error) {
 		return nil, err
 	}
 	rows := rowlimit.Install(&config.Config, c.MaxRowBytes)
-	conn, err := pgx.ConnectConfig(ctx, config)
+	conn, err := pgsession.Connect(ctx, config)
 	if err != nil {
-		return nil, connectError(config, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
-	defer cancel()
-	if err := pgsession.PinIfDirect(ctx, conn.PgConn()); err != nil {
-		CloseSQL(conn) //nolint:errcheck // the first error is the cause
 		return nil, connectError(config, err)
 	}
 	rows.Attach(conn.PgConn())
@@ -162,7 +142,7 @@ func (l *Link) connectReplication(ctx context.Context) error {
 	// A pooler connects to the server only now, so login errors can still occur.
 	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
 	defer cancel()
-	if err = pgsession.Pin(ctx, conn); err == nil {
+	if err = pgsession.PinReplication(ctx, conn); err == nil {
 		l.pid, err = pgsession.BackendPID(ctx, conn)
 	}
 	if err != nil {
@@ -215,19 +195,7 @@ func (a attempts) Unwrap() error { return a.error }
 
 // CloseSQL closes a connection, if there is one, on which nothing depends any more.
 // It also waits for what pgconn started by itself when a query was broken off.
-func CloseSQL(conn *pgx.Conn) error {
-	if conn == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
-	err := conn.Close(ctx)
-	select {
-	case <-conn.PgConn().CleanupDone():
-	case <-ctx.Done():
-	}
-	return err
-}
+func CloseSQL(conn *pgx.Conn) error { return pgsession.Close(conn) }
 
 // connectHint says what the operator can do about a connection that failed, with
 // the options' names.

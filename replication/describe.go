@@ -101,7 +101,7 @@ func catalogQuery(conn *pgx.Conn) catalog.Query {
 // EachColumn looks up the columns of tables, in their order.
 func EachColumn(ctx context.Context, conn *pgx.Conn, tables []uint32, do func(Attribute)) error {
 	// The text of a default depends on the session settings.
-	return pgsession.Ensure(ctx, conn, func() error { return catalog.EachColumn(ctx, catalogQuery(conn), tables, do) })
+	return pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return catalog.EachColumn(ctx, catalogQuery(conn), tables, do) })
 }
 
 // DescribeTable makes the Relation that a publication of the whole table would announce,
@@ -115,7 +115,7 @@ func DescribeTable(ctx context.Context, conn *pgx.Conn, oid uint32) (*schema.Rel
 		return nil, fmt.Errorf("look up table %d: %w", oid, err)
 	}
 	rel.ReplicaIdentity = identity[0]
-	err = pgsession.Ensure(ctx, conn, func() error { return catalog.AddColumns(ctx, catalogQuery(conn), rel) })
+	err = pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return catalog.AddColumns(ctx, catalogQuery(conn), rel) })
 	if err != nil {
 		return nil, fmt.Errorf("look up the columns of %s: %w", rel, err)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 )
 
 // Link is a replication connection that does not stream yet.
@@ -55,6 +57,9 @@ func (l *Link) Exec(ctx context.Context, command string) *pgconn.MultiResultRead
 func (l *Link) Start(ctx context.Context, from pglogrepl.LSN) error {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	if err := pgsession.PrepareToStream(ctx, l.conn); err != nil {
+		return err
+	}
 	arguments := []string{"proto_version '1'", "publication_names " + Literal(Quote(l.cfg.Publication))}
 	if l.cfg.Messages.Enabled() {
 		arguments = append(arguments, "messages 'true'")

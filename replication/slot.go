@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
@@ -35,18 +36,16 @@ func DropSlot(ctx context.Context, cfg Config) error {
 
 // execOnInactiveSlot retries while the slot is active: a walsender releases it shortly after its connection closes.
 func execOnInactiveSlot(ctx context.Context, cfg *Config, sql string, args ...any) error {
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer CloseSQL(conn) //nolint:errcheck // the statement's result is already known
-	for {
-		err := pgsession.Exec(ctx, conn, sql, args...)
-		if Reason(err) != "slot_active" {
-			return err
+	return pgsession.WithConn(ctx, cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		for {
+			// Advancing a slot decodes the WAL up to the position.
+			err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Exec(ctx, conn, sql, args...)
+			if Reason(err) != "slot_active" {
+				return err
+			}
+			if waitErr := backoff.Sleep(ctx, 100*time.Millisecond); waitErr != nil {
+				return errors.Join(err, waitErr)
+			}
 		}
-		if waitErr := backoff.Sleep(ctx, 100*time.Millisecond); waitErr != nil {
-			return errors.Join(err, waitErr)
-		}
-	}
+	})
 }

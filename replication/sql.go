@@ -41,14 +41,12 @@ func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "'
 // are stored: no parallel workers, and no scan that joins another in its middle. Row security
 // would hide rows, so it is an error instead.
 func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
-	sql := []string{"BEGIN TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY", "SET LOCAL statement_timeout = 0"}
-	if exported != "" {
-		sql = append(sql, "SET TRANSACTION SNAPSHOT "+Literal(exported))
-	}
-	sql = append(sql, PinSQL(map[string]string{
+	reading := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Snapshot: exported, Settings: pgsession.Settings{
 		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
-	}))
-	if _, err := conn.PgConn().Exec(ctx, strings.Join(sql, "; ")).ReadAll(); err != nil {
+		// The reader may wait for Kafka or for the user. Its locks block no writer.
+		pgsession.IdleInTransaction: "0", "tcp_user_timeout": "0",
+	}}
+	if err := reading.Begin(ctx, conn); err != nil {
 		return fmt.Errorf("begin a read-only transaction: %w", err)
 	}
 	return nil

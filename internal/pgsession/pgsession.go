@@ -1,5 +1,6 @@
-// Package pgsession pins the PostgreSQL settings that would otherwise let a server,
-// database or role default change what the relay and the pruner read.
+// Package pgsession opens the connections and runs the transactions of the relay, the pruner and the commands.
+// It pins the PostgreSQL settings that would otherwise let a server, database or role default change what they
+// read, and the limits with which the server releases the locks of a client that has vanished or is frozen.
 //
 // Settings are never sent as startup parameters, which PgBouncer rejects and other proxies
 // drop. A connection that owns its backend is pinned once, for the session. Behind a proxy,
@@ -14,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -47,12 +47,13 @@ var pinned = Settings{
 	"client_min_messages": "warning",
 
 	// Anything that would interrupt a snapshot or a large transaction at every attempt.
-	"statement_timeout":                   "0",
-	"lock_timeout":                        "0",
-	"transaction_timeout":                 "0",
-	"idle_in_transaction_session_timeout": "0",
-	"idle_session_timeout":                "0",
-	"exit_on_error":                       "off",
+	"statement_timeout":    "0",
+	"lock_timeout":         "0",
+	"transaction_timeout":  "0",
+	"idle_session_timeout": "0",
+	"exit_on_error":        "off",
+
+	IdleInTransaction: Milliseconds(IdleLimit),
 }
 
 // LocalSQL returns one statement that pins the settings, and the extra ones, until the end
@@ -62,55 +63,30 @@ func LocalSQL(extra Settings) string { return setConfigSQL(extra, true) }
 // setConfigSQL skips settings that the server's version does not have.
 func setConfigSQL(extra Settings, local bool) string {
 	settings := maps.Clone(pinned)
+	maps.Copy(settings, networkLimits)
 	maps.Copy(settings, extra)
 	var rows []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		rows = append(rows, fmt.Sprintf("('%s', '%s')", name, strings.ReplaceAll(settings[name], "'", "''")))
+		rows = append(rows, fmt.Sprintf("('%s', %s)", name, literal(settings[name])))
 	}
-	return fmt.Sprintf("SELECT pg_catalog.set_config(name, value, %t) FROM (VALUES %s) pinned(name, value) "+
-		"WHERE pg_catalog.current_setting(name, true) IS NOT NULL", local, strings.Join(rows, ", "))
+	return fmt.Sprintf("SELECT pg_catalog.set_config(name, value, %t) FROM (VALUES %s) pinned(name, value) WHERE %s",
+		local, strings.Join(rows, ", "), supportedSQL)
 }
 
-// beginSQL lifts the statement timeout first, because it also applies to the pinning query.
-func beginSQL(level pgx.TxIsoLevel) string {
-	return "BEGIN ISOLATION LEVEL " + string(level) + "; SET LOCAL statement_timeout = 0; "
-}
+func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// TxOptions begins a pinned transaction in one round trip. At REPEATABLE READ, that round
-// trip also takes the transaction's snapshot.
-func TxOptions(level pgx.TxIsoLevel, extra Settings) pgx.TxOptions {
-	return pgx.TxOptions{BeginQuery: beginSQL(level) + LocalSQL(extra)}
-}
-
-var readCommitted = TxOptions(pgx.ReadCommitted, nil)
-
-// Do runs fn in a pinned READ COMMITTED transaction, and commits it unless fn fails.
-func Do(ctx context.Context, conn *pgx.Conn, fn func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, conn, readCommitted, fn)
-}
-
-// Exec runs sql in a pinned transaction of its own.
-func Exec(ctx context.Context, conn *pgx.Conn, sql string, args ...any) error {
-	return Do(ctx, conn, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sql, args...)
-		return err
-	})
-}
-
-// Ensure runs fn in the connection's open transaction, which the caller has pinned, or else
-// in a new pinned one.
-func Ensure(ctx context.Context, conn *pgx.Conn, fn func() error) error {
-	const idle = 'I'
-	if conn.PgConn().TxStatus() != idle {
-		return fn()
-	}
-	return Do(ctx, conn, func(pgx.Tx) error { return fn() })
-}
+const (
+	// liftStatementTimeoutSQL comes first, because the timeout also applies to the pinning query.
+	liftStatementTimeoutSQL = "; SET LOCAL statement_timeout = 0"
+	beginUnpinnedSQL        = "BEGIN ISOLATION LEVEL READ COMMITTED" + liftStatementTimeoutSQL + "; "
+)
 
 // Pin pins the settings for the whole session. The connection must own its backend, as a
 // replication connection does even behind a pooler.
-func Pin(ctx context.Context, conn *pgconn.PgConn) error {
-	if err := conn.Exec(ctx, beginSQL(pgx.ReadCommitted)+setConfigSQL(nil, false)+"; COMMIT").Close(); err != nil {
+func Pin(ctx context.Context, conn *pgconn.PgConn) error { return pin(ctx, conn, nil) }
+
+func pin(ctx context.Context, conn *pgconn.PgConn, extra Settings) error {
+	if err := conn.Exec(ctx, beginUnpinnedSQL+setConfigSQL(extra, false)+"; COMMIT").Close(); err != nil {
 		return fmt.Errorf("pin the session settings: %w", err)
 	}
 	return nil
@@ -145,12 +121,12 @@ func Direct(conn *pgconn.PgConn) bool {
 	return direct
 }
 
-// ExtraSQL is LocalSQL for a direct connection, which needs only the extra settings. Every
+// extraSQL is LocalSQL for a direct connection, which needs only the extra settings. Every
 // supported version of PostgreSQL must have them.
-func ExtraSQL(extra Settings) string {
+func extraSQL(extra Settings) string {
 	var calls []string
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
-		calls = append(calls, fmt.Sprintf("pg_catalog.set_config('%s', '%s', true)", name, strings.ReplaceAll(extra[name], "'", "''")))
+		calls = append(calls, fmt.Sprintf("pg_catalog.set_config('%s', %s, true)", name, literal(extra[name])))
 	}
 	return "SELECT " + strings.Join(calls, ", ")
 }
@@ -158,7 +134,7 @@ func ExtraSQL(extra Settings) string {
 // BackendPID queries the id of the server process. Unlike PgConn.PID, it is also correct
 // behind a proxy. The connection must not be in a transaction.
 func BackendPID(ctx context.Context, conn *pgconn.PgConn) (int32, error) {
-	results, err := conn.Exec(ctx, beginSQL(pgx.ReadCommitted)+"SELECT pg_catalog.pg_backend_pid(); COMMIT").ReadAll()
+	results, err := conn.Exec(ctx, beginUnpinnedSQL+"SELECT pg_catalog.pg_backend_pid(); COMMIT").ReadAll()
 	if err != nil {
 		return 0, fmt.Errorf("query the backend pid: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -88,18 +89,20 @@ type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
 
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
 func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, more ...factReader) (*Facts, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	if err := replication.BeginReading(ctx, conn, ""); err != nil {
-		return nil, fmt.Errorf("query the server's state: %w", err)
-	}
-	defer conn.Exec(context.WithoutCancel(ctx), "ROLLBACK") //nolint:errcheck // it has changed nothing
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
 	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables, (*Facts).readExcept, (*Facts).readShards}
-	for _, read := range append(catalog, more...) {
-		if err := read(f, ctx, conn, cfg); err != nil {
-			return nil, err
+	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Timeout: readTimeout,
+		Settings: pgsession.Settings{"row_security": "off", "jit": "off"}}
+	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
+		for _, read := range append(catalog, more...) {
+			if err := read(f, ctx, conn, cfg); err != nil {
+				return err
+			}
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("query the server's state: %w", err)
 	}
 	return f, nil
 }
@@ -120,7 +123,7 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, _ *Config) error
 		err = json.Unmarshal(settings, &f.Settings)
 	}
 	if err != nil {
-		return fmt.Errorf("query the server's state: %w", err)
+		return fmt.Errorf("query the server's settings: %w", err)
 	}
 	f.Senders.Most, f.Slots.Most = f.number("max_wal_senders"), f.number("max_replication_slots")
 	return nil

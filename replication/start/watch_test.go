@@ -2,6 +2,7 @@ package start_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ type queryLog struct {
 
 func (l *queryLog) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	l.conn = conn
-	if data.SQL != "ROLLBACK" {
+	if !strings.HasPrefix(data.SQL, "BEGIN") && data.SQL != "commit" {
 		l.queries = append(l.queries, data.SQL)
 	}
 	return ctx

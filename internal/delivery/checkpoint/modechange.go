@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -11,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -52,7 +54,7 @@ func Inspect(ctx context.Context, conn *pgx.Conn, cfg tracking.Config) (s Stored
 			fresh, recovery = "fresh AND (mode <> 'polling' OR start_position IS NULL)", "checkpoint_at IS NOT NULL OR state -> 'recover' = 'true'"
 		}
 		// One row with progress is enough: the others belong to tables that were added later.
-		err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: "BEGIN; SET LOCAL lock_timeout = '5s'"}, func(pgx.Tx) error {
+		err = pgsession.Tx{LockTimeout: 5 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 			return conn.QueryRow(ctx, `SELECT coalesce(max(mode) FILTER (WHERE name = $1 AND NOT `+progress.DroppedSQL+`), max(mode) FILTER (WHERE name = $1), ''),
 					coalesce(bool_and(`+fresh+`) FILTER (WHERE name = $1), false), coalesce(bool_or(`+recovery+`), false), count(*) > 0
 				FROM `+cfg.Progress.SQL()+` WHERE name IN ($1, $2)`, cfg.Name, continuity.RowName(cfg.Name)).
@@ -77,13 +79,8 @@ const sqlStateLockNotAvailable = "55P03"
 
 // ModeOf connects and returns the mode of the progress rows.
 func ModeOf(ctx context.Context, cfg tracking.Config) (tracking.Mode, error) {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
-	defer cancel()
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return tracking.NoMode, err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	stored, err := Inspect(ctx, conn, cfg)
-	return stored.Mode, err
+	return pgsession.Query(ctx, cfg.Dial, tracking.AskTimeout, func(ctx context.Context, conn *pgx.Conn) (tracking.Mode, error) {
+		stored, err := Inspect(ctx, conn, cfg)
+		return stored.Mode, err
+	})
 }

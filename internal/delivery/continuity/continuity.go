@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -118,7 +119,7 @@ func (s Store) Load(ctx context.Context, conn *pgx.Conn) (r Record, err error) {
 	}
 	var owner string
 	// A row without an owner may come from polling, which had created the slot by filter_until.
-	err = inTransaction(ctx, conn, func() error {
+	err = briefly.Run(ctx, conn, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
 				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
@@ -137,6 +138,4 @@ func (s Store) Load(ctx context.Context, conn *pgx.Conn) (r Record, err error) {
 // LockTimeoutSQL keeps a transaction from waiting behind DDL on the progress table or an outbox.
 const LockTimeoutSQL = `SET LOCAL lock_timeout = '2s'`
 
-func inTransaction(ctx context.Context, conn *pgx.Conn, do func() error) error {
-	return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: "BEGIN ISOLATION LEVEL READ COMMITTED; " + LockTimeoutSQL}, func(pgx.Tx) error { return do() })
-}
+var briefly = pgsession.Tx{LockTimeout: 2 * time.Second}

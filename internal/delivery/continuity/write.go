@@ -83,7 +83,7 @@ func (s Store) EndSnapshot(ctx context.Context, conn *pgx.Conn) error {
 }
 
 func (s Store) exec(ctx context.Context, conn *pgx.Conn, sql string) error {
-	err := inTransaction(ctx, conn, func() error {
+	err := briefly.Run(ctx, conn, func(ctx context.Context) error {
 		_, err := conn.Exec(ctx, sql)
 		return err
 	})

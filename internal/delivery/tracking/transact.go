@@ -26,10 +26,9 @@ var (
 	settings = pgsession.Settings{
 		"synchronous_commit": "on", "row_security": "off", "jit": "off", "enable_bitmapscan": "off", "enable_seqscan": "off",
 	}
-	pinSQL       = pgsession.LocalSQL(settings)
-	pinDirectSQL = pgsession.ExtraSQL(settings)
+	pinSQL = pgsession.Tx{Settings: settings}.PinSQL(false)
 	// The planner overrates a generic plan with a parameter in LIMIT, and would plan each read again.
-	pinPreparedSQL = pinDirectSQL + `, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)`
+	pinPreparedSQL = pgsession.Tx{Settings: settings}.PinSQL(true) + `, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)`
 )
 
 const beginSQL = `BEGIN TRANSACTION ISOLATION LEVEL READ COMMITTED`
@@ -104,11 +103,7 @@ func execute(ctx context.Context, conn *pgx.Conn, all []Statement, names []strin
 func Pinned(ctx context.Context, conn *pgx.Conn, do func(context.Context) error) error {
 	ctx, cancel := Asking(ctx)
 	defer cancel()
-	pin := pinSQL
-	if pgsession.Direct(conn.PgConn()) {
-		pin = pinDirectSQL
-	}
-	return Passing(pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: beginSQL + "; " + pin}, func(pgx.Tx) error { return do(ctx) }))
+	return Passing(pgsession.Tx{Timeout: AskTimeout, Settings: settings}.Run(ctx, conn, do))
 }
 
 func Integer(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
@@ -153,7 +148,8 @@ func Changed(err error) error {
 // a statement: a table that was changed under it, or a server that has become a standby.
 func Passing(err error) error {
 	var pg *pgconn.PgError
-	if errors.As(err, &pg) && (strings.HasPrefix(pg.Code, "42") || strings.HasPrefix(pg.Code, "25") || strings.HasPrefix(pg.Code, "3F")) {
+	const idleTimeout = "25P03"
+	if errors.As(err, &pg) && pg.Code != idleTimeout && (strings.HasPrefix(pg.Code, "42") || strings.HasPrefix(pg.Code, "25") || strings.HasPrefix(pg.Code, "3F")) {
 		return Changed(err)
 	}
 	return err

@@ -48,8 +48,8 @@ func (d *Database) AwaitDelivery(ctx context.Context) (err error) {
 	}
 	for deadline := time.Now().Add(d.cfg.Wait); ; {
 		var state delivery
-		err := pgsession.Do(ctx, conn, func(tx pgx.Tx) (err error) {
-			state, err = check(ctx, tx)
+		err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) (err error) {
+			state, err = check(ctx, conn)
 			return err
 		})
 		if err != nil {
@@ -69,11 +69,11 @@ const slotDeliverySQL = `SELECT active, coalesce(confirmed_flush_lsn >= $3::text
 		EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $2)
 	FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND database = current_database() AND wal_status IS DISTINCT FROM 'lost'`
 
-func (d *Database) slotDelivery(ctx context.Context, tx pgx.Tx) (delivery, error) {
+func (d *Database) slotDelivery(ctx context.Context, conn *pgx.Conn) (delivery, error) {
 	slot := d.cfg.Replication.Slot
 	var active, passed, inSnapshot bool
 	var horizon string
-	err := tx.QueryRow(ctx, slotDeliverySQL, slot, start.MarkerName(slot), d.snapshot.LSN().String()).Scan(&active, &passed, &horizon, &inSnapshot)
+	err := conn.QueryRow(ctx, slotDeliverySQL, slot, start.MarkerName(slot), d.snapshot.LSN().String()).Scan(&active, &passed, &horizon, &inSnapshot)
 	switch lost := errors.Is(err, pgx.ErrNoRows); {
 	case lost && d.cfg.Recover:
 		return delivery{pending: allPending}, nil
@@ -102,7 +102,7 @@ type positionRange struct {
 	last  int64
 }
 
-func (b *pollingBacklog) delivery(ctx context.Context, tx pgx.Tx) (delivery, error) {
+func (b *pollingBacklog) delivery(ctx context.Context, conn *pgx.Conn) (delivery, error) {
 	cfg := b.cfg.Polling
 	undelivered := "NOT (" + cfg.Delivered() + ")"
 	state := delivery{pending: nonePending}
@@ -113,7 +113,7 @@ func (b *pollingBacklog) delivery(ctx context.Context, tx pgx.Tx) (delivery, err
 		}
 		sql := fmt.Sprintf("SELECT coalesce(min(%[1]s), 1), coalesce(max(%[1]s), 0) FROM %[2]s WHERE %[1]s BETWEEN $1::int8 AND $2::int8 AND %[3]s",
 			replication.Quote(cfg.Position), t.from, undelivered)
-		if err := tx.QueryRow(ctx, sql, left.first, left.last).Scan(&left.first, &left.last); err != nil {
+		if err := conn.QueryRow(ctx, sql, left.first, left.last).Scan(&left.first, &left.last); err != nil {
 			return state, err
 		}
 		if b.ranges[t] = left; left.first <= left.last {
@@ -121,7 +121,7 @@ func (b *pollingBacklog) delivery(ctx context.Context, tx pgx.Tx) (delivery, err
 		}
 	}
 	var fresh bool // the rows from before the setup may still follow in a snapshot
-	err := tx.QueryRow(ctx, "SELECT bool_or(lease_until > now()), bool_or(fresh) FROM "+cfg.Progress.SQL()+" WHERE name = $1", cfg.Name).Scan(&state.running, &fresh)
+	err := conn.QueryRow(ctx, "SELECT bool_or(lease_until > now()), bool_or(fresh) FROM "+cfg.Progress.SQL()+" WHERE name = $1", cfg.Name).Scan(&state.running, &fresh)
 	if fresh {
 		state.pending = allPending
 	}

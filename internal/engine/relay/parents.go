@@ -4,8 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -18,14 +21,11 @@ func (r *Relay) parentLookup(ctx context.Context, info source.Info) func(uint32)
 	if info.Kind != source.KindStream {
 		return nil
 	}
-	return func(child uint32) (uint32, replication.Name, error) {
-		ctx, cancel := context.WithTimeout(ctx, parentLookupTimeout)
-		defer cancel()
-		conn, err := r.cfg.Replication.Dial(ctx)
-		if err != nil {
-			return 0, replication.Name{}, err
-		}
-		defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-		return outboxtable.Parent(ctx, conn, &r.cfg.Replication.Tables, child)
+	return func(child uint32) (oid uint32, name replication.Name, err error) {
+		err = pgsession.WithConn(ctx, r.cfg.Replication.Dial, parentLookupTimeout, func(ctx context.Context, conn *pgx.Conn) (err error) {
+			oid, name, err = outboxtable.Parent(ctx, conn, &r.cfg.Replication.Tables, child)
+			return err
+		})
+		return oid, name, err
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -33,14 +34,7 @@ const queryTimeout = 30 * time.Second
 
 // withConnection calls query with a new connection, which may lead through a pooler.
 func (s *Settings) withConnection(ctx context.Context, query func(context.Context, *pgx.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	conn, err := s.Polling.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // the query's result is what counts
-	return query(ctx, conn)
+	return pgsession.WithConn(ctx, s.Polling.Dial, queryTimeout, query)
 }
 
 // Inspect reads the current State. It changes nothing.

@@ -40,11 +40,7 @@ func (s *session) transactWithin(ctx context.Context, timeout time.Duration, do 
 		"row_security": strconv.FormatBool(s.rowSecurity),
 		"jit":          "off",
 	}
-	options := pgx.TxOptions{BeginQuery: "BEGIN ISOLATION LEVEL READ COMMITTED; " + pgsession.ExtraSQL(settings)}
-	if !pgsession.Direct(s.conn.PgConn()) {
-		options = pgsession.TxOptions(pgx.ReadCommitted, settings)
-	}
-	return pgx.BeginTxFunc(ctx, s.conn, options, func(pgx.Tx) error { return do(ctx) })
+	return pgsession.Tx{Timeout: pgsession.NoTimeout, Settings: settings}.Run(ctx, s.conn, do)
 }
 
 // query runs a catalog function in its own transaction.

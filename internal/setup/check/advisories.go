@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -20,11 +21,9 @@ import (
 
 // advisories reports what would not stop the relay, but may surprise its operator.
 func (n *notes) advisories(ctx context.Context) {
-	conn, err := n.Polling.Dial(ctx)
-	if err == nil {
-		defer replication.CloseSQL(conn) //nolint:errcheck // nothing was written
-		err = errors.Join(n.abandonedSlot(ctx), n.progressTable(ctx, conn), n.trackedTables(ctx, conn), n.outboxTables(ctx, conn))
-	}
+	err := pgsession.WithConn(ctx, n.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return errors.Join(n.abandonedSlot(ctx), n.progressTable(ctx, conn), n.trackedTables(ctx, conn), n.outboxTables(ctx, conn))
+	})
 	if err != nil && first(n.found) == 0 { // otherwise the cause is already reported
 		n.warn("advisories", "", "some checks could not run: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -37,12 +38,7 @@ type Setup struct {
 // Inspect reads the catalog, so that SQL uses the tables that the relay would select: with their
 // actual spelling, partitioning and indexes, and also where Tables holds patterns. It changes nothing.
 func (s *Setup) Inspect(ctx context.Context, cfg tracking.Config) error {
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	found, err := cfg.Find(ctx, conn)
+	found, err := pgsession.Query(ctx, cfg.Dial, pgsession.DefaultTimeout, cfg.Find)
 	s.Existing = slices.DeleteFunc(found, func(t *tracking.Table) bool { return t.Partition })
 	return err
 }

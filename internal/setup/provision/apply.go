@@ -23,8 +23,6 @@ type Reporter interface {
 }
 
 const (
-	// turnTimeout bounds the wait for another -setup. No other statement queues behind it.
-	turnTimeout = "2min"
 	// maxFailures stops a run in which every table would wait for the same lock.
 	maxFailures = 5
 )
@@ -61,7 +59,8 @@ func (r *runner) run(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		defer replication.CloseSQL(turn) //nolint:errcheck // it only holds the lock
+		defer turn.release()
+		ctx = turn.held
 		if plan, err = r.plan(ctx); err != nil {
 			return err
 		}
@@ -111,21 +110,6 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	return NewPlan(r.config, facts)
 }
 
-// awaitTurn keeps two setups apart. The lock belongs to a transaction on a connection
-// of its own, so that it also works through a pooler.
-func (r *runner) awaitTurn(ctx context.Context) (*pgx.Conn, error) {
-	conn, err := r.admin.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	_, err = conn.Exec(ctx, "BEGIN ISOLATION LEVEL READ COMMITTED; "+pgsession.LocalSQL(pgsession.Settings{"lock_timeout": turnTimeout})+
-		"; SELECT pg_advisory_xact_lock(hashtextextended('outbox-relay -setup', 0))")
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("wait for another -setup to finish: %w", err), replication.CloseSQL(conn))
-	}
-	return conn, nil
-}
-
 func (r *runner) apply(ctx context.Context, steps []*Step) {
 	failures, done := 0, make(map[*Step]bool)
 	for _, step := range steps {
@@ -160,15 +144,16 @@ func (r *runner) execute(ctx context.Context, step *Step) error {
 	if step.concurrent {
 		return r.executeConcurrently(ctx, step.sql[0])
 	}
-	options := pgsession.TxOptions(pgx.ReadCommitted, pgsession.Settings{"lock_timeout": repair.LockTimeout})
-	return pgx.BeginTxFunc(ctx, r.conn, options, func(tx pgx.Tx) error {
+	// A step may number every row of a table.
+	change := pgsession.Tx{Timeout: pgsession.NoTimeout, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
+	return change.Run(ctx, r.conn, func(ctx context.Context) error {
 		for _, sql := range step.sql {
-			if _, err := tx.Exec(ctx, sql); err != nil {
+			if _, err := r.conn.Exec(ctx, sql); err != nil {
 				return err
 			}
 		}
 		for _, role := range step.passwords {
-			if err := setPassword(ctx, tx, role); err != nil {
+			if err := setPassword(ctx, r.conn, role); err != nil {
 				return err
 			}
 		}

@@ -62,8 +62,8 @@ const (
 // Inspect reads the state in a fixed number of queries, as any role. It locks no outbox table.
 func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 	f := &Facts{}
-	options := pgsession.TxOptions(pgx.RepeatableRead, pgsession.Settings{"lock_timeout": repair.LockTimeout})
-	err := pgx.BeginTxFunc(ctx, conn, options, func(pgx.Tx) error {
+	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
+	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
 			f.readServer, f.readRoles, f.readPublication, f.readTables, f.readPrivileges, f.readOptionalGrants, f.readProgress,
 		} {

@@ -48,36 +48,36 @@ END
 $$`
 
 // setPassword sends only a verifier, and keeps it out of the text of every statement.
-func setPassword(ctx context.Context, tx pgx.Tx, role Role) error {
+func setPassword(ctx context.Context, conn *pgx.Conn, role Role) error {
 	verifier, err := scramVerifier(role.Password)
 	if err != nil {
 		return err
 	}
 	var mayCopy bool
-	err = tx.QueryRow(ctx, `SELECT has_database_privilege(current_database(), 'TEMPORARY') FROM set_config('outbox_relay.role', $1, true)`, role.Name).Scan(&mayCopy)
+	err = conn.QueryRow(ctx, `SELECT has_database_privilege(current_database(), 'TEMPORARY') FROM set_config('outbox_relay.role', $1, true)`, role.Name).Scan(&mayCopy)
 	switch {
 	case err != nil:
 	case mayCopy:
-		err = copyVerifier(ctx, tx, verifier)
+		err = copyVerifier(ctx, conn, verifier)
 	default:
-		_, err = tx.Exec(ctx, `SELECT set_config('outbox_relay.verifier', $1, true)`, verifier)
+		_, err = conn.Exec(ctx, `SELECT set_config('outbox_relay.verifier', $1, true)`, verifier)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(ctx, setPasswordSQL)
+	_, err = conn.Exec(ctx, setPasswordSQL)
 	return err
 }
 
 // copyVerifier uses COPY, whose data is not logged. Parameters are, with log_statement = all.
-func copyVerifier(ctx context.Context, tx pgx.Tx, verifier string) error {
-	if _, err := tx.Exec(ctx, `CREATE TEMPORARY TABLE outbox_relay_secret (verifier text)`); err != nil {
+func copyVerifier(ctx context.Context, conn *pgx.Conn, verifier string) error {
+	if _, err := conn.Exec(ctx, `CREATE TEMPORARY TABLE outbox_relay_secret (verifier text)`); err != nil {
 		return err
 	}
-	if _, err := tx.Conn().PgConn().CopyFrom(ctx, strings.NewReader(verifier+"\n"), `COPY pg_temp.outbox_relay_secret FROM STDIN`); err != nil {
+	if _, err := conn.PgConn().CopyFrom(ctx, strings.NewReader(verifier+"\n"), `COPY pg_temp.outbox_relay_secret FROM STDIN`); err != nil {
 		return err
 	}
-	_, err := tx.Exec(ctx, `SELECT set_config('outbox_relay.verifier', verifier, true) FROM pg_temp.outbox_relay_secret;
+	_, err := conn.Exec(ctx, `SELECT set_config('outbox_relay.verifier', verifier, true) FROM pg_temp.outbox_relay_secret;
 		DROP TABLE pg_temp.outbox_relay_secret`)
 	return err
 }
