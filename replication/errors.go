@@ -203,5 +203,18 @@ type Remedy = repair.Problem
 // GiveUpTransaction tells a person how to get past a transaction: the server skips one whose commit record starts before
 // the confirmed position.
 func GiveUpTransaction(slot string, commit pglogrepl.LSN) string {
-	return fmt.Sprintf("skip the whole transaction: stop the relay and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
+	return fmt.Sprintf("move the slot past the whole transaction: stop all relays and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
 }
+
+// lastResort adds to err the statement that skips the transaction that is being read.
+func (s *Stream) lastResort(err error) error {
+	return &advanceAdvice{fmt.Errorf("%w. As a last resort, %s", err, GiveUpTransaction(s.slot, s.dec.begin.CommitLSN))}
+}
+
+// advanceAdvice is an error whose text ends in a call of pg_replication_slot_advance.
+type advanceAdvice struct{ error }
+
+func (e *advanceAdvice) Unwrap() error { return e.error }
+
+// AdvisesAdvancingSlot marks the error for a caller that tracks the slot's position, and must add its own step.
+func (*advanceAdvice) AdvisesAdvancingSlot() {}

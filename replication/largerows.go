@@ -16,6 +16,6 @@ func (s *Stream) checkRowSize(msg []byte) error {
 }
 
 func (s *Stream) refuseLong(size int) error {
-	return human("row_too_large", fmt.Errorf("read from slot %q: a row of transaction %s is %d MB, above the limit of %d MB. %s",
-		s.slot, s.dec.begin.CommitLSN, size>>20, maxMessage>>20, s.lastResort()))
+	return human("row_too_large", s.lastResort(fmt.Errorf("read from slot %q: a row of transaction %s is %d MB, above the limit of %d MB",
+		s.slot, s.dec.begin.CommitLSN, size>>20, maxMessage>>20)))
 }

@@ -165,11 +165,6 @@ func (s *Stream) handle(msg pgproto3.BackendMessage, h Handler) error {
 	return nil // ParameterStatus and the like
 }
 
-// lastResort gives up the transaction that is being read.
-func (s *Stream) lastResort() string {
-	return "As a last resort, " + GiveUpTransaction(s.slot, s.dec.begin.CommitLSN)
-}
-
 const (
 	xlogHeader = 1 + 8 + 8 + 8 // 'w', start, end, time
 	keepalive  = 1 + 8 + 8 + 1 // 'k', end, time, reply requested
@@ -224,7 +219,7 @@ func (s *Stream) serverError(pg *pgconn.PgError) error {
 	case v.class == Human: // about what the slot holds: no later try gets past it
 		return human(v.reason, err)
 	case v.reason == "internal" && s.dec.InTransaction():
-		return fmt.Errorf("%w. If the server fails here each time, it cannot decode this transaction. %s", err, s.lastResort())
+		return s.lastResort(fmt.Errorf("%w. If the server fails here each time, it cannot decode this transaction", err))
 	}
 	return err
 }

@@ -107,6 +107,9 @@ func connect(ctx context.Context, dsn string) (*pgx.Conn, *sql.DB, error) {
 	if err == nil {
 		err = service.CreateTables(ctx, conn)
 	}
+	if err == nil { // as in an outbox that -setup creates; polling and slot recovery need it
+		_, err = conn.Exec(ctx, `ALTER TABLE outbox ADD COLUMN position bigserial UNIQUE`)
+	}
 	if err == nil {
 		err = billing.CreateTables(ctx, db)
 	}

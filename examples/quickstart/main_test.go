@@ -52,6 +52,9 @@ func TestQuickstart(t *testing.T) {
 				t.Error(err)
 			}
 			text := out.text.String()
+			if strings.Contains(text, "\nwarning ") {
+				t.Errorf("the demo begins with a warning:\n%s", text)
+			}
 			if out.done != nil || !strings.Contains(text, "arrived, each once") || strings.Contains(text, "-slot.recover") != (mode == polling.Streams) {
 				t.Errorf("unexpected output:\n%s", text)
 			}

@@ -55,7 +55,7 @@ func startRelay(ctx context.Context, out io.Writer, o options, dsn string, broke
 		"-log.format=json",
 	}
 	if o.mode != polling.Polls {
-		args = append(args, "-slot.recover") // -setup then adds a position column to the service's outbox
+		args = append(args, "-slot.recover")
 	}
 	changes, err := exec.CommandContext(ctx, path, append(args, "-setup")...).CombinedOutput()
 	if err != nil {

@@ -40,6 +40,7 @@ func TestOneMistake(t *testing.T) {
 		{"suffix", "-url=x", "did you mean -database.url?"},
 		{"nothing near", "-zookeeper.connect=x", "unknown option -zookeeper.connect"},
 		{"positional", "hunter2", "argument 2 is not an option"},
+		{"option without its dash", "help", "did you mean -help?"},
 		{"double dash", "--", "argument 2 is not an option"},
 		{"no value", "-log.level", "-log.level: missing value"},
 		{"int", "-retries=many", `-retries: "many" is not a whole number`},

@@ -198,6 +198,9 @@ func (s *Set) positional(args []string, i int) error {
 			return fmt.Errorf("unexpected argument %q; write -%s=%s", args[i], name, args[i])
 		}
 	}
+	if s.byName[args[i]] != nil { // a declared name is no secret
+		return fmt.Errorf("argument %d is not an option; did you mean -%s?", i+1, args[i])
+	}
 	return fmt.Errorf("argument %d is not an option; options start with -, and values that contain spaces need quotes", i+1)
 }
 

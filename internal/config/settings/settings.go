@@ -72,7 +72,7 @@ outbox-relay -database.url postgres://relay@db:5432/shop \
   -bootstrap.servers kafka:9092`,
 	`# Run with a configuration file and a password file:
 OUTBOX_RELAY_DATABASE_PASSWORD_FILE=/run/secrets/pg \
-  outbox-relay -config /etc/outbox-relay/outbox-relay.conf`,
+  outbox-relay -config /etc/outbox-relay/outbox.conf`,
 	`# Show the options imported from a Debezium connector:
 outbox-relay -config connector.json \
   -bootstrap.servers kafka:9092 -config.print`}

@@ -18,6 +18,7 @@ type Monitor struct {
 	limits  queue.Limits
 	maxAge  time.Duration
 	recent  recentEvents
+	dead    deadLetterCounter
 
 	mu      sync.Mutex
 	session Session
@@ -97,6 +98,7 @@ func (m *Monitor) Ended(err error, exitCode int) {
 // Acked records the latency of acknowledged messages, and samples them.
 func (m *Monitor) Acked(done []*kafka.Message, now time.Time) {
 	m.recent.add(now, done)
+	m.dead.add(now, done)
 	micros := now.UnixMicro()
 	for _, message := range done {
 		if message.Committed != 0 {
@@ -150,7 +152,7 @@ func (m *Monitor) Status(c Components) Status {
 			Oldest:      stats.Oldest,
 		},
 	}
-	s.ExactlyOnce = c.ExactlyOnce
+	s.ExactlyOnce, s.DeadLetters = c.ExactlyOnce, m.dead.read()
 	s.Topics, s.waiting = m.metrics.labels.summarize(stats.Groups)
 	if c.Paused != nil {
 		s.HeldBack = c.Paused.Error()

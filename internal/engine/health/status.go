@@ -25,7 +25,8 @@ type Status struct {
 	Topics   map[string]Topic `json:"topics"`
 	Recent   []Event          `json:"recent"` // a sample, newest first
 
-	ExactlyOnce bool `json:"exactly_once"` // transactional.id is set
+	DeadLetters DeadLetters `json:"dead_letters"`
+	ExactlyOnce bool        `json:"exactly_once"` // transactional.id is set
 
 	At      time.Time `json:"-"`
 	waiting map[queue.Group]queue.Waiting

@@ -29,8 +29,9 @@ func IsFatal(err error) bool { return errors.As(err, new(*fatalError)) }
 
 // Origin says how operators locate an event, and so which remedies an error may suggest.
 type Origin struct {
-	Slot   string // empty unless events are read from the WAL
-	Polled bool   // positions are values of the position column, not LSNs
+	Slot     string // empty unless events are read from the WAL
+	Polled   bool   // positions are values of the position column, not LSNs
+	Recovers bool   // slot recovery is on
 }
 
 func (o Origin) position(at pglogrepl.LSN) string {
@@ -59,10 +60,7 @@ func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
 	} else {
 		advice += "\nTo skip this event, exclude its row in the condition of -snapshot.where or -resend."
 	}
-	if o.Slot != "" && at.Row > 0 {
-		advice += "\nAlternatively, " + replication.GiveUpTransaction(o.Slot, at.LSN)
-	}
-	return advice
+	return advice + "\nSee docs/incidents.md."
 }
 
 // maxSuggestedID is the length in bytes of the longest id that skipFlags prints.
@@ -100,8 +98,11 @@ func (o Origin) mismatchAdvice(err error, optionsFitTable bool) string {
 	case !optionsFitTable:
 		return ". Correct those options or the table, and restart; the events remain in the slot"
 	}
+	then := "\nThen resend all rows of the table by restarting once with:\n\t-snapshot.mode when_needed"
+	if o.Recovers {
+		then = "\nThen restart; slot recovery sends the undelivered rows from the table"
+	}
 	return ". If the column had another name when these rows were written, restart with that name until they are relayed. " +
 		"If it was missing or unpublished, restoring it does not repair them. " +
-		"In that case, drop the slot:\n\tSELECT pg_drop_replication_slot(" + replication.Literal(o.Slot) + ");" +
-		"\nUnless -slot.recover is set, then resend all rows of the table by restarting once with:\n\t-snapshot.mode when_needed"
+		"In that case, drop the slot:\n\tSELECT pg_drop_replication_slot(" + replication.Literal(o.Slot) + ");" + then
 }

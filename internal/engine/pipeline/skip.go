@@ -58,6 +58,7 @@ type skipper struct {
 	matchedID string
 	reported  Place
 	warned    bool
+	misplaced bool // an event with the id was read at another place
 }
 
 func newSkipper(cfg *Config) *skipper {
@@ -74,6 +75,11 @@ func (s *skipper) matches(at Place, id []byte) (bool, error) {
 	}
 	anyRow := s.Row == 0 && s.LSN == at.LSN && at.Row > 0
 	if s.Place != (Place{}) && s.Place != at && !anyRow {
+		if s.ID != "" && !s.misplaced {
+			s.misplaced = true
+			s.log.Warn().Str("skip_id", s.ID).
+				Msg("event not skipped: skip.id matches but skip.lsn does not, as after a mode switch or slot recovery; if ids are unique, set only skip.id")
+		}
 		return false, nil
 	}
 	if anyRow && s.ID == "" && at.Row > 1 {

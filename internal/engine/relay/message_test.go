@@ -2,10 +2,10 @@ package relay_test
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -79,9 +79,6 @@ func TestMessagesBesideRows(t *testing.T) {
 	wantTexts(t, got, "k m3 id="+rowID(3), "k {} id="+rowID(1), "k m2 id="+rowID(2), "k {} id="+rowID(4), "k m7 id="+rowID(7))
 }
 
-// advance is the command that gives a transaction up.
-var advance = regexp.MustCompile(`SELECT pg_replication_slot_advance\('\w+', '\w+/\w+'\)`)
-
 // A message that can never be relayed stops the relay. The way out that it names skips that message alone, although the
 // next one follows without a gap in the WAL.
 func TestMessageThatCannotBeSent(t *testing.T) {
@@ -100,7 +97,9 @@ func TestMessageThatCannotBeSent(t *testing.T) {
 			if err == nil || strings.Contains(err.Error(), "geheim") {
 				t.Fatalf("the message's content is in the error: %v", err)
 			}
-			r.db.Exec(t, advance.FindString(err.Error()))
+			if r.relay.Errors.Skip.Place, err = pipeline.ParsePlace(wayOut(t, err)[1]); err != nil {
+				t.Fatal(err)
+			}
 			run = r.start(t)
 			got := r.records(t, r.topic, 1)
 			run.stop(t)

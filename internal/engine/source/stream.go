@@ -129,7 +129,7 @@ func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
 		s.endedBy = context.Cause(reading)
 	}
 	stopTask()
-	return s.retryIfRecoverable(ctx, s.recoverIfUndecodable(ctx, err))
+	return s.retryIfRecoverable(ctx, s.recoverIfUndecodable(ctx, s.completeAdvice(err)))
 }
 
 // sideTask returns the work that runs beside the stream, or nil. Its result ends reading.

@@ -180,12 +180,28 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 	now := time.Now()
 	f := streamingRelay(now)
 	f.now.ExactlyOnce, f.now.Recent[0].DeadLetter = true, "MESSAGE_TOO_LARGE"
+	f.now.Recent[1].DeadLetter, f.now.Recent[1].Topic = "CLUSTER_AUTHORIZATION_FAILED", "outbox.event."+strings.Repeat("x", 200)
+	f.now.Recent[2].ID = strings.Repeat("f", 64)
+	f.now.DeadLetters = health.DeadLetters{Total: 2, LastAt: now, LastReason: "MESSAGE_TOO_LARGE"}
 	p := newPage(f)
 	p.samples.take(now.Add(-time.Minute), health.Status{Session: health.Session{State: health.PhaseWaitingForSlot}})
 	p.samples.take(now.Add(-59*time.Second), health.Status{Session: health.Session{State: health.PhaseBackingOff}})
 	url, _ := serve(t, p)
 	tab := seen(t, url, "Streaming.")
+	for _, width := range []int64{1024, 1280} {
+		tab.Set(t, browser.Look{Width: width, Height: 800})
+		if hidden := browser.Eval[int](t, tab, `((box) => box.scrollWidth - box.clientWidth)(document.querySelector("#recent").parentElement)`); hidden > 0 {
+			t.Errorf("at %d px, %d px of the recent events are out of view", width, hidden)
+		}
+	}
+	if tone := browser.Eval[string](t, tab, `document.body.dataset.tone`); tone != string(Wait) {
+		t.Errorf("the headline's tone is %s", tone)
+	}
+	if facts := text(t, tab, "#kafka"); !strings.Contains(facts, "2 since startup") {
+		t.Errorf("the dead letters are not counted in %q", facts)
+	}
 	for selector, want := range map[string]string{
+		"#advice":      "2 events went to the dead-letter topic",
 		"#events .bad": "Dead letter (MESSAGE_TOO_LARGE) for outbox.event.Order",
 		"#kafka":       "exactly once",
 		".legend":      "standby",

@@ -197,7 +197,7 @@ func streaming(v *health.Status, now time.Time) Words {
 	case behind:
 		w.Tone, w.Title = Wait, "Catching up."
 	default:
-		if w.Advice, w.Reason = risk(v); w.Advice != "" {
+		if w.Advice, w.Reason = risk(v, now); w.Advice != "" {
 			w.Tone = Wait
 		}
 	}
@@ -214,13 +214,19 @@ func inFlight(v *health.Status, now time.Time) string {
 	return fmt.Sprintf("%s in flight, oldest %s.", eventCount(v.Unacked.Events), duration(now.Sub(v.Unacked.Oldest)))
 }
 
+// deadLettersRecent is how long a dead letter stays in the headline.
+const deadLettersRecent = time.Hour
+
 // risk describes a condition that needs attention although events flow.
-func risk(v *health.Status) (advice, reason string) {
+func risk(v *health.Status, now time.Time) (advice, reason string) {
 	switch {
 	case v.Catalog.WALStatus == "unreserved":
 		return "The slot has reached max_slot_wal_keep_size, and PostgreSQL will invalidate it at the next checkpoint.", ""
 	case v.Recovery != nil && v.Recovery.Problem != "":
 		return "Slot recovery would fail if the slot were lost.", v.Recovery.Problem
+	case v.DeadLetters.Total > 0 && now.Sub(v.DeadLetters.LastAt) < deadLettersRecent:
+		return fmt.Sprintf("%s went to the dead-letter topic since startup, the last at %s for %s. Fix the cause, and run -resend dead-letters.",
+			eventCount(v.DeadLetters.Total), v.DeadLetters.LastAt.UTC().Format("15:04:05 UTC"), v.DeadLetters.LastReason), ""
 	case v.UnusedSlot != nil:
 		return "An unused slot retains " + size(v.UnusedSlot.RetainedBytes) + " of WAL.", source.UnusedSlotError(v.Slot).Error()
 	case v.Catalog.Error != "":
