@@ -54,7 +54,11 @@ func supersededAPI(t *testing.T) (entries []string) {
 // form "package.Name: description".
 func exportedAPI(t *testing.T, dir string) (entries []string) {
 	t.Helper()
-	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./offsets/...", "./replication/...", "./router/...", "./schema/...")
+	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}",
+		"./offsets/...", "./replication/...", "./router/...", "./schema/...")
+	if _, err := os.Stat(filepath.Join(dir, "outboxtest")); err == nil { // the library of release 4
+		list.Args = append(list.Args, ".", "./outboxtest")
+	}
 	list.Dir, list.Stderr = dir, t.Output()
 	out, err := list.Output()
 	if err != nil {
@@ -73,10 +77,14 @@ func exportedAPI(t *testing.T, dir string) (entries []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		prefix, inSubdirectory := strings.CutPrefix(path, modulePrefix)
+		if !inSubdirectory {
+			prefix = pkg.Name()
+		}
 		for _, name := range pkg.Scope().Names() {
 			if token.IsExported(name) {
 				noteAlias(aliases, pkg.Scope().Lookup(name))
-				entries = append(entries, describeObject(strings.TrimPrefix(path, modulePrefix)+"."+name, pkg.Scope().Lookup(name))...)
+				entries = append(entries, describeObject(prefix+"."+name, pkg.Scope().Lookup(name))...)
 			}
 		}
 	}

@@ -108,7 +108,9 @@ func awaitEntries(t *testing.T, program *proctest.Relay, expected []string) []st
 func servedRoutes(t *testing.T, program *proctest.Relay) (routes []string) {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proctest.Patience}
-	for _, path := range []string{"/", "/livez", "/readyz", "/metrics", "/status", "/status/events", "/debug/pprof/", "/debug/pprof/symbol"} {
+	for _, path := range []string{
+		"/", "/livez", "/readyz", "/availablez", "/metrics", "/status", "/status/events", "/debug/pprof/", "/debug/pprof/symbol",
+	} {
 		response, err := client.Get("http://" + program.Addr + path)
 		if err == nil {
 			err = response.Body.Close()

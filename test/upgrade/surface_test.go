@@ -11,16 +11,16 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
-var record = flag.Bool("record", false, "record the surface of each release from its own binaries and source")
+var record = flag.String("record", "", "record the surface of this release from its own binaries and source")
 
 // checkSurface fails for each entry of testdata/RELEASE/NAME.txt that the current version lacks. With -record it first
-// rewrites those files from the releases, so the current code can never change what is expected of it.
+// rewrites the file of one release, so the current code can never change what is expected of it.
 func checkSurface(t *testing.T, name string, ofRelease func(release.Version) []string, ofCurrent func(expected []string) []string) {
 	t.Helper()
 	var expected []string
 	for _, version := range release.All {
 		path := filepath.Join("testdata", string(version), name+".txt")
-		if *record {
+		if *record == string(version) {
 			writeEntries(t, path, ofRelease(version))
 		}
 		expected = append(expected, readEntries(t, path)...)

@@ -22,10 +22,11 @@ const (
 	First  Version = "1166d3f"
 	Second Version = "b0aa9e7"
 	Third  Version = "85919e6"
+	Fourth Version = "83e42e3"
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third}
+var All = []Version{First, Second, Third, Fourth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
