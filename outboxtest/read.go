@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -23,7 +22,7 @@ import (
 type reader struct {
 	settings *settings.Settings
 	routing  pipeline.Options
-	query    catalog.Query
+	query    dbstate.Query
 	records  []Record
 }
 
@@ -36,7 +35,7 @@ func read(ctx context.Context, within session, options map[string]string) ([]Rec
 	if r.routing, err = r.settings.Routing(); err != nil {
 		return nil, err
 	}
-	err = within(ctx, func(query catalog.Query) error {
+	err = within(ctx, func(query dbstate.Query) error {
 		r.query = query
 		return r.readTables(ctx)
 	})
@@ -65,17 +64,13 @@ func (r *reader) readTables(ctx context.Context) error {
 
 // findTables returns the tables that the options match, except for partitions and children of others.
 func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err error) {
-	var table schema.Relation
+	all, err := dbstate.Relations(ctx, r.query)
 	var matched []uint32
-	err = r.query(ctx, []any{&table.OID, &table.Namespace, &table.Name}, func() error {
-		if r.settings.Relay.Replication.Tables.Match(table.Namespace, table.Name) {
-			tables, matched = append(tables, table), append(matched, table.OID)
+	for _, t := range all {
+		if t.IsTable() && r.settings.Relay.Replication.Tables.Match(t.Schema, t.Table) {
+			tables, matched = append(tables, schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Table}), append(matched, t.OID)
 		}
-		return nil
-	}, `SELECT c.oid, n.nspname::text, c.relname::text
-		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-		ORDER BY 2, 3`)
+	}
 	if err != nil || len(tables) == 0 {
 		return nil, err
 	}
@@ -83,12 +78,12 @@ func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err 
 	err = r.query(ctx, []any{&member}, func() error {
 		tables = slices.DeleteFunc(tables, func(t schema.Relation) bool { return t.OID == member })
 		return nil
-	}, `SELECT member FROM `+outboxtable.MembersSQL("$1::oid[]")+` m WHERE member <> root`, matched)
+	}, `SELECT member FROM `+dbstate.MembersSQL("$1::oid[]")+` m WHERE member <> root`, matched)
 	return tables, err
 }
 
 func (r *reader) readTable(ctx context.Context, table *schema.Relation) error {
-	if err := catalog.AddColumns(ctx, r.query, table); err != nil {
+	if err := dbstate.AddColumns(ctx, r.query, table); err != nil {
 		return fmt.Errorf("look up the columns of %s: %w", table, err)
 	}
 	rows, err := r.routing.NewRowRouter(table)

@@ -10,14 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outbox-relay/outbox-relay/internal/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 )
 
 // session calls use in a transaction or savepoint, which it then rolls back.
-type session func(ctx context.Context, use func(catalog.Query) error) error
+type session func(ctx context.Context, use func(dbstate.Query) error) error
 
 func pgxSession(db DB) session {
-	return func(ctx context.Context, use func(catalog.Query) error) error {
+	return func(ctx context.Context, use func(dbstate.Query) error) error {
 		tx, err := db.Begin(ctx)
 		if err != nil {
 			return fmt.Errorf("begin a transaction or savepoint: %w", err)
@@ -41,7 +41,7 @@ type sqlPool interface {
 }
 
 func sqlSession(db SQLDB) session {
-	return func(ctx context.Context, use func(catalog.Query) error) error {
+	return func(ctx context.Context, use func(dbstate.Query) error) error {
 		if pool, ok := db.(sqlPool); ok {
 			tx, err := pool.BeginTx(ctx, nil)
 			if err != nil {
@@ -59,7 +59,7 @@ func sqlSession(db SQLDB) session {
 }
 
 // sqlQuery exchanges arrays as text, because database/sql has no array types.
-func sqlQuery(db SQLDB) catalog.Query {
+func sqlQuery(db SQLDB) dbstate.Query {
 	types := pgtype.NewMap()
 	return func(ctx context.Context, dst []any, do func() error, query string, args ...any) error {
 		args, dst = slices.Clone(args), slices.Clone(dst)

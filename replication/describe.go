@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -78,44 +78,35 @@ func describeColumns(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) 
 	for i := range rel.Columns {
 		col := &rel.Columns[i]
 		a := found[col.Name]
-		col.Primary, col.NotNull, col.Default = a.Primary, a.NotNull, catalog.DefaultIn(col, a)
+		col.Primary, col.NotNull, col.Default = a.Primary, a.NotNull, dbstate.DefaultIn(col, a)
 	}
 	return nil
 }
 
 // Attribute is a column as the catalog has it. Its Type is not looked up.
-type Attribute = catalog.Attribute
+type Attribute = dbstate.Attribute
 
 // Types looks types up that are not built in, each once.
-type Types = catalog.Types
+type Types = dbstate.Types
 
 // NewTypes makes a Types that knows none yet.
-func NewTypes(conn *pgx.Conn) *Types { return catalog.NewTypes(catalogQuery(conn)) }
-
-func catalogQuery(conn *pgx.Conn) catalog.Query {
-	return func(ctx context.Context, dst []any, do func() error, sql string, args ...any) error {
-		return EachRow(ctx, conn, dst, do, sql, append([]any{pgsession.Mode(conn, sql)}, args...)...)
-	}
-}
+func NewTypes(conn *pgx.Conn) *Types { return dbstate.NewTypes(dbstate.On(conn)) }
 
 // EachColumn looks up the columns of tables, in their order.
 func EachColumn(ctx context.Context, conn *pgx.Conn, tables []uint32, do func(Attribute)) error {
 	// The text of a default depends on the session settings.
-	return pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return catalog.EachColumn(ctx, catalogQuery(conn), tables, do) })
+	return pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return dbstate.EachColumn(ctx, dbstate.On(conn), tables, do) })
 }
 
 // DescribeTable makes the Relation that a publication of the whole table would announce,
 // completed as Describe does it.
 func DescribeTable(ctx context.Context, conn *pgx.Conn, oid uint32) (*schema.Relation, error) {
-	rel := &schema.Relation{OID: oid}
-	var identity string
-	err := conn.QueryRow(ctx, `SELECT n.nspname::text, c.relname::text, c.relreplident::text FROM pg_catalog.pg_class c
-		JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1`, oid).Scan(&rel.Namespace, &rel.Name, &identity)
+	table, identity, err := dbstate.Lookup(ctx, conn, oid)
 	if err != nil {
-		return nil, fmt.Errorf("look up table %d: %w", oid, err)
+		return nil, err
 	}
-	rel.ReplicaIdentity = identity[0]
-	err = pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return catalog.AddColumns(ctx, catalogQuery(conn), rel) })
+	rel := &schema.Relation{OID: oid, Namespace: table.Schema, Name: table.Table, ReplicaIdentity: identity}
+	err = pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return dbstate.AddColumns(ctx, dbstate.On(conn), rel) })
 	if err != nil {
 		return nil, fmt.Errorf("look up the columns of %s: %w", rel, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -104,8 +105,8 @@ func Reading(rel *schema.Relation, err error) error {
 	return err
 }
 
-// Name is that of a table, with its schema.
-type Name struct{ Schema, Table string }
+// Name is the name of a table, in the fields Schema and Table. String formats it for messages, and SQL as an identifier.
+type Name = dbstate.Name
 
 // tableName is a name with or without its schema. A part in double quotes may have a dot in it.
 var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|([^".]+))$`)
@@ -116,11 +117,5 @@ func ParseName(text string) (Name, error) {
 	if m == nil {
 		return Name{}, errors.New("is not a valid table name; use schema.table, with double quotes around a part that contains a dot")
 	}
-	return Name{cmp.Or(m[1]+m[2], "public"), m[3] + m[4]}, nil
+	return Name{Schema: cmp.Or(m[1]+m[2], "public"), Table: m[3] + m[4]}, nil
 }
-
-// String is schema.table, for messages.
-func (n Name) String() string { return n.Schema + "." + n.Table }
-
-// SQL is the name as an identifier.
-func (n Name) SQL() string { return Quote(n.Schema, n.Table) }

@@ -1,92 +1,22 @@
-// Package outboxtable defines which rows belong to an outbox: those that SELECT FROM its table
-// returns. They are stored in its members, which are the table itself and its partitions or
-// inheritance children at any depth, whatever their names and whether or not they are logged.
-//
-// A table that the table lists match is an outbox, unless it is a member of another such table.
-//
-// Queries for rows therefore never use ONLY. The queries here read pg_inherits and take no lock
-// on any table.
+// Package outboxtable forwards to dbstate.
 package outboxtable
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// MembersSQL returns a subquery with the columns root and member, which has a row for each member
-// of each table in roots, an SQL expression of type oid[]. A table is a member of itself.
-func MembersSQL(roots string) string {
-	return `(WITH RECURSIVE members (root, member) AS (
-			SELECT start, start FROM unnest(` + roots + `) start
-			UNION SELECT members.root, link.inhrelid FROM members
-				JOIN pg_catalog.pg_inherits link ON link.inhparent = members.member AND NOT link.inhdetachpending)
-		SELECT root, member FROM members)`
-}
+type Member = dbstate.Member
 
-// Parent returns the outbox that a table is an inheritance child of, or OID 0. Partitions do not
-// count, because a publication decides under which name their rows appear.
-func Parent(ctx context.Context, conn *pgx.Conn, tables *replication.Filter, child uint32) (oid uint32, name replication.Name, err error) {
-	var ancestor uint32
-	var ancestorName replication.Name
-	err = replication.EachRow(ctx, conn, []any{&ancestor, &ancestorName.Schema, &ancestorName.Table}, func() error {
-		if tables.Match(ancestorName.Schema, ancestorName.Table) {
-			oid, name = ancestor, ancestorName
-		}
-		return nil
-	}, `WITH RECURSIVE ancestors (oid, depth) AS (
-			SELECT oid, 0 FROM pg_catalog.pg_class WHERE oid = $1 AND NOT relispartition
-			UNION SELECT inhparent, depth + 1 FROM ancestors JOIN pg_catalog.pg_inherits ON inhrelid = ancestors.oid)
-		SELECT c.oid, n.nspname::text, c.relname::text
-		FROM ancestors JOIN pg_catalog.pg_class c USING (oid) JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE depth > 0 ORDER BY depth, c.oid`, child)
-	if err != nil {
-		return 0, name, fmt.Errorf("look up the parents of table %d: %w", child, err)
-	}
-	return oid, name, nil
-}
+var (
+	MembersSQL = dbstate.MembersSQL
+	Resolve    = dbstate.Resolve
+)
 
-// Member is a partition or an inheritance child of an outbox.
-type Member struct {
-	replication.Name
-	OID       uint32
-	Partition bool // otherwise it is an inheritance child
-	Foreign   bool
-	Unlogged  bool
-	Virtual   bool // it is partitioned itself, and stores no rows
-}
-
-// Replicated reports whether the member's rows are written to the WAL.
-func (m Member) Replicated() bool { return m.Virtual || !m.Foreign && !m.Unlogged }
-
-var resolveSQL = `SELECT m.root, c.oid, n.nspname::text, c.relname::text, c.relispartition, c.relkind = 'f', c.relpersistence = 'u', c.relkind = 'p'
-	FROM ` + MembersSQL("$1::oid[]") + ` m
-		JOIN pg_catalog.pg_class c ON c.oid = m.member JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-	WHERE m.member <> m.root AND c.relpersistence <> 't' ORDER BY 1, 3, 4`
-
-// Resolve takes the tables that the table lists match, and returns those that are outboxes, each
-// with its other members in the order of their names. It runs one query.
-func Resolve(ctx context.Context, conn *pgx.Conn, matched []uint32) (map[uint32][]Member, error) {
-	outboxes := make(map[uint32][]Member, len(matched))
-	for _, oid := range matched {
-		outboxes[oid] = nil
-	}
-	var root uint32
-	var m Member
-	var nested []uint32
-	err := replication.EachRow(ctx, conn, []any{&root, &m.OID, &m.Schema, &m.Table, &m.Partition, &m.Foreign, &m.Unlogged, &m.Virtual}, func() error {
-		outboxes[root], nested = append(outboxes[root], m), append(nested, m.OID)
-		return nil
-	}, resolveSQL, pgsession.Mode(conn, resolveSQL), matched)
-	if err != nil {
-		return nil, fmt.Errorf("look up the partitions and children of the outbox tables: %w", err)
-	}
-	for _, oid := range nested {
-		delete(outboxes, oid)
-	}
-	return outboxes, nil
+func Parent(ctx context.Context, conn *pgx.Conn, tables *replication.Filter, child uint32) (uint32, replication.Name, error) {
+	return dbstate.Parent(ctx, conn, tables.Match, child)
 }

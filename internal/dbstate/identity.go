@@ -1,4 +1,4 @@
-package discover
+package dbstate
 
 // HasIdentitySQL tells whether updates of table c (a row of pg_class) can be published.
 // If they are published anyway, PostgreSQL rejects the application's UPDATE statements.

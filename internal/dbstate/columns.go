@@ -1,14 +1,10 @@
-// Package catalog reads the columns and types of tables from PostgreSQL's catalog, through any driver.
-package catalog
+package dbstate
 
 import (
 	"context"
 
 	"github.com/outbox-relay/outbox-relay/schema"
 )
-
-// Query runs sql, scans each row into dst, and calls do.
-type Query func(ctx context.Context, dst []any, do func() error, sql string, args ...any) error
 
 // firstUserOID is where the OIDs of what users and extensions create begin
 // (PostgreSQL: FirstNormalObjectId).
@@ -19,18 +15,22 @@ type Attribute struct {
 	schema.Column
 	Table      uint32
 	Generated  bool
+	stored     bool   // generated, and not virtual
 	expression string // of its default
 }
 
 // EachColumn looks up the columns of tables, in their order. The session's settings must be pinned.
+//
+// A default refers to no column, so pg_get_expr can print it without the table, which it would lock.
 func EachColumn(ctx context.Context, query Query, tables []uint32, do func(Attribute)) error {
 	var a Attribute
-	return query(ctx, []any{&a.Table, &a.Name, &a.TypeOID, &a.TypeMod, &a.TypeName, &a.NotNull, &a.Generated, &a.expression, &a.Primary}, func() error {
+	return query(ctx, []any{&a.Table, &a.Name, &a.TypeOID, &a.TypeMod, &a.TypeName, &a.NotNull, &a.Generated, &a.stored, &a.expression, &a.Primary}, func() error {
 		a.Default = schema.DefaultText(&a.Column, a.expression)
 		do(a)
 		return nil
 	}, `SELECT a.attrelid, a.attname::text, a.atttypid, a.atttypmod, CASE WHEN y.oid >= $2::oid THEN n.nspname || '.' || y.typname ELSE '' END,
-			a.attnotnull, a.attgenerated <> '', CASE WHEN a.attgenerated = '' THEN coalesce(pg_catalog.pg_get_expr(d.adbin, d.adrelid), '') ELSE '' END,
+			a.attnotnull, a.attgenerated <> '', a.attgenerated = 's',
+			CASE WHEN a.attgenerated = '' THEN coalesce(pg_catalog.pg_get_expr(d.adbin, 0), '') ELSE '' END,
 			EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = a.attrelid AND i.indisprimary AND a.attnum = ANY (i.indkey))
 		FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = a.atttypid JOIN pg_catalog.pg_namespace n ON n.oid = y.typnamespace
 			LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
