@@ -8,7 +8,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/settings"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -69,7 +68,7 @@ func setupDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 	if namesDatabase(s) {
 		ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 		defer cancel()
-		if err := setup.Inspect(ctx, tracking.Config(*s.Polls())); err != nil {
+		if err := setup.Inspect(ctx, *s.Polls()); err != nil {
 			note = "-- Could not inspect the database (" + replication.Reason(err) + "), so table names are used exactly as given.\n"
 		}
 	}

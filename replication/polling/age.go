@@ -10,8 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -30,7 +31,7 @@ type ages struct {
 }
 
 // sample records that the table has rows up to highest, and forgets acknowledged samples.
-func (a *ages) sample(highest int64, acked *progress.Cursor, now time.Time) {
+func (a *ages) sample(highest int64, acked *cursor.Cursor, now time.Time) {
 	if now.Sub(a.sampledAt) < sightingEvery {
 		return
 	}
@@ -84,19 +85,19 @@ func (s *Source) sampleBacklog(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
 	for _, o := range s.outboxes {
 		if o.idle() || time.Since(o.ages.sampledAt) < sightingEvery {
 			continue
 		}
 		highest := o.read.Done
-		err := tracking.Transact(ctx, s.conn, tracking.Statement{SQL: `SET LOCAL lock_timeout = '50ms'`}, tracking.Statement{
+		err := query.Transact(ctx, s.conn, query.Statement{SQL: `SET LOCAL lock_timeout = '50ms'`}, query.Statement{
 			SQL:        o.numbered.SQL(`SELECT $position FROM $outbox WHERE $position > $1::int8 ORDER BY 1 DESC LIMIT 1`),
-			Params:     [][]byte{tracking.Integer(highest)},
+			Params:     [][]byte{query.Integer(highest)},
 			Unprepared: true,
 			Row: func(values [][]byte) (err error) {
-				highest, err = tracking.Parse(schema.Datum{Bytes: values[0]})
+				highest, err = cursor.Parse(schema.Datum{Bytes: values[0]})
 				return err
 			},
 		})

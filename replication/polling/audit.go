@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -62,11 +62,11 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 			return err
 		}
 	}
-	var activity progress.Activity
-	var seen *progress.Observation
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	var activity cursor.Activity
+	var seen *cursor.Observation
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
 		if activity, err = o.numbered.Activity(ctx, s.conn); err == nil {
-			seen, err = o.numbered.Observe(ctx, s.conn, &o.read, progress.Shallow)
+			seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow)
 		}
 		return err
 	})
@@ -96,18 +96,18 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 
 // validate reports whether the table still has the definition and the numbering that the
 // Source assumes. If not, it adapts the Source or returns an error.
-func (s *Source) validate(ctx context.Context, o *outbox, seen *progress.Observation, h replication.Handler) (bool, error) {
+func (s *Source) validate(ctx context.Context, o *outbox, seen *cursor.Observation, h replication.Handler) (bool, error) {
 	if seen.Definition != o.numbered.Definition {
 		if err := s.describe(ctx, o); err != nil {
 			return false, err
 		}
 		return false, o.announce(h)
 	}
-	bounded, cancel := tracking.Asking(ctx)
+	bounded, cancel := query.Bound(ctx)
 	defer cancel()
 	reset, err := o.numbered.Check(bounded, s.conn, &o.read, o.verified, seen)
 	if err != nil {
-		return false, tracking.Passing(err)
+		return false, query.Classify(err)
 	}
 	if reset != nil && reset.Mixed {
 		if reset, seen, err = s.awaitCleanup(ctx, o, reset); err != nil {
@@ -124,7 +124,7 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *progress.Observa
 }
 
 // notePruned starts to watch the positions whose rows were deleted after their delivery.
-func (s *Source) notePruned(o *outbox, seen *progress.Observation, h replication.Handler) error {
+func (s *Source) notePruned(o *outbox, seen *cursor.Observation, h replication.Handler) error {
 	if s.handover.lsn != 0 { // the stream recognizes later commits only by their covered positions
 		return nil
 	}

@@ -1,7 +1,7 @@
 package polling
 
 import (
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -41,7 +41,7 @@ func (b *batch) release() {
 // add copies a row if there is room. Rows that share a position stay together, because the
 // next read starts after it.
 func (b *batch) add(values [][]byte) error {
-	position, err := tracking.Parse(schema.Datum{Bytes: values[b.position]})
+	position, err := cursor.Parse(schema.Datum{Bytes: values[b.position]})
 	if err != nil || b.cut {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 )
 
 const (
@@ -39,7 +39,7 @@ type changes struct {
 
 // sequenceGroup reads the sequences of some tables together.
 type sequenceGroup struct {
-	reader tracking.SequenceReader
+	reader cursor.SequenceReader
 	readAt time.Time
 }
 
@@ -56,7 +56,7 @@ func (g *sequenceGroup) read(ctx context.Context, conn *pgx.Conn, outboxes []*ou
 	}
 	for i, o := range outboxes {
 		c := &o.changes
-		if values[i] == tracking.Unreadable {
+		if values[i] == cursor.Unreadable {
 			c.unreadableSince.CompareAndSwap(nil, new(g.readAt))
 			continue
 		}

@@ -6,18 +6,18 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Mode is how a table is relayed.
-type Mode = tracking.Mode
+type Mode = progress.Mode
 
 // The values of Mode, as the progress table stores them.
 const (
-	NoMode  = tracking.NoMode // there is no progress row
-	Polls   = tracking.Polls
-	Streams = tracking.Streams
+	NoMode  = progress.NoMode // there is no progress row
+	Polls   = progress.Polls
+	Streams = progress.Streams
 )
 
 // RecoveryCause says why a recovery started.
@@ -40,45 +40,49 @@ type CheckpointStatus = checkpoint.Status
 
 // ErrModeChanged is returned by Open and Cross when the progress table names the other mode.
 // The caller should call ModeOf again.
-var ErrModeChanged = tracking.ErrModeChanged
+var ErrModeChanged = progress.ErrModeChanged
 
 // ErrNoCheckpoint is returned by CheckRecovery until a relay has run with Config.Recover.
 var ErrNoCheckpoint = checkpoint.ErrNoCheckpoint
 
 // ModeOf asks the progress table. All rows of a relay say the same.
 func ModeOf(ctx context.Context, cfg Config) (Mode, error) {
-	return checkpoint.ModeOf(ctx, tracking.Config(cfg))
+	return progress.ModeOf(ctx, cfg)
 }
 
 // Recover switches to polling if the slot is unusable, and returns why. It also drops such a
 // slot. It returns no cause if the slot is usable, the tables are already polled, or there is no
 // checkpoint yet. If the tables may lack events, it returns an error of class Human.
 func Recover(ctx context.Context, cfg Config) (RecoveryCause, error) {
-	return checkpoint.Recover(ctx, tracking.Config(cfg))
+	return checkpoint.Recover(ctx, cfg)
 }
 
 // CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
 // speaks against recovering a later loss. The error has the reason SlotLost if the next start
 // would exit despite a usable slot. It changes nothing.
 func CheckRecovery(ctx context.Context, cfg Config) error {
-	return checkpoint.CheckRecovery(ctx, tracking.Config(cfg))
+	return checkpoint.CheckRecovery(ctx, cfg)
 }
 
 // Crossing connects a WAL stream with the progress table. It filters out the rows that polling
 // has delivered, and records the stream's progress as positions from which polling can continue.
 //
 // The stream's goroutine calls Done. Either Leave or Checkpoint may run beside it.
+//
+// Deprecated: It cannot limit what the stream confirms. Embed the relay with package outboxrelay instead.
 type Crossing struct{ inner *checkpoint.Session }
 
 // Cross begins a relay's turn to read the WAL. It must be called after the stream has started,
 // which only one relay's can, and before its first row. With Config.Recover, it returns a
 // *RecoveryStarted if the slot may lack events.
+//
+// Deprecated: See Crossing.
 func Cross(ctx context.Context, cfg Config) (*Crossing, error) {
-	stream, err := checkpoint.Describe(ctx, tracking.Config(cfg))
+	stream, err := checkpoint.Describe(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	inner, err := checkpoint.Open(ctx, tracking.Config(cfg), stream)
+	inner, err := checkpoint.Open(ctx, cfg, stream)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@
 // draws from a sequence, which is the order per key if the writers of a key wait for
 // each other before they insert.
 //
+// It is not meant for applications, which embed the relay with package outboxrelay.
+//
 // One row of the progress table stores the acknowledged position, the gaps below it and
 // the leader's lease. The outbox itself is only read. The same row serves as the checkpoint
 // from which a relay that streams the WAL recovers a lost slot.
@@ -19,46 +21,13 @@
 package polling
 
 import (
-	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/rs/zerolog"
-
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // Config is what a Source needs to know.
-type Config struct {
-	// Dial opens an ordinary connection. It may lead through a pooler in transaction
-	// mode, so no setting of the session may be relied on.
-	Dial func(context.Context) (*pgx.Conn, error)
-
-	Name     string              // slot.name: names the rows of the progress table
-	Owner    string              // names this process, and no other, to those that wait for its lease
-	Tables   *replication.Filter // which tables are outbox tables
-	Progress replication.Name    // progress.table
-	Position string              // table.field.position
-
-	Before    bool                  // snapshot.mode initial: send the rows from before the set-up first
-	Selection replication.Selection // which of them
-
-	Lease time.Duration // lease.duration: how long the others wait for a relay that is gone
-	Pause time.Duration // poll.interval.ms: longest time between two looks at an idle table
-
-	// Recover is slot.recover: the progress row is kept usable as a checkpoint.
-	Recover bool
-	// EventColumns are the id, key and payload columns. They identify a row whose primary key is
-	// numbered by a sequence. If empty, all columns do.
-	EventColumns []string
-	// Log receives what Reporter has no method for. The zero value discards it.
-	Log zerolog.Logger
-
-	// Zero, but in tests, for what is good for everybody.
-	Batch     int           // rows of one SELECT; 1000
-	BatchSize int           // bytes of them that are kept; 2 MiB
-	Recheck   time.Duration // between two looks at what no row tells; 10 s
-}
+type Config = progress.Config
 
 const (
 	// firstPause is the pause after a read that found rows. It batches events that arrive steadily,

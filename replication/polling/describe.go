@@ -8,8 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -24,8 +25,8 @@ func (s *Source) describe(ctx context.Context, outboxes ...*outbox) error {
 	for i, o := range outboxes {
 		oids[i] = o.OID
 	}
-	return tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
-		tables, err := s.cfg.Store().DescribeAll(ctx, s.conn, oids)
+	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
+		tables, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, oids)
 		if err != nil {
 			return err
 		}
@@ -49,12 +50,12 @@ func (s *Source) describe(ctx context.Context, outboxes ...*outbox) error {
 }
 
 // checkAltered ends the session if a table was renamed, or no longer meets the requirements.
-func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[uint32]*progress.Table) error {
+func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[uint32]*cursor.Table) error {
 	var altered []*outbox
 	for _, o := range outboxes {
 		switch t := now[o.OID]; {
 		case t == nil || t.Name != replication.Name{Schema: o.Schema, Table: o.Name}:
-			return tracking.Changed(fmt.Errorf("%s was renamed, replaced by another table or lost its position column", o))
+			return query.Changed(fmt.Errorf("%s was renamed, replaced by another table or lost its position column", o))
 		case o.numbered != nil && t.Definition != o.numbered.Definition:
 			altered = append(altered, o)
 		}
@@ -62,21 +63,21 @@ func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[u
 	if len(altered) == 0 {
 		return nil
 	}
-	survey, err := s.cfg.Survey(ctx, s.conn)
+	found, err := survey.Outboxes(ctx, s.conn, &s.cfg)
 	if err != nil {
-		return tracking.Changed(err)
+		return query.Changed(err)
 	}
-	ready := oidsOf(survey.Ready)
+	ready := oidsOf(found.Ready)
 	for _, o := range altered {
 		if !slices.Contains(ready, o.OID) {
-			return tracking.Changed(cmp.Or(survey.Problems, fmt.Errorf("%s is no longer an outbox table", o)))
+			return query.Changed(cmp.Or(found.Problems, fmt.Errorf("%s is no longer an outbox table", o)))
 		}
 	}
 	return nil
 }
 
 // relationOf returns the Relation that a publication of the whole table would announce.
-func relationOf(ctx context.Context, types *replication.Types, t *progress.Table) (*schema.Relation, error) {
+func relationOf(ctx context.Context, types *replication.Types, t *cursor.Table) (*schema.Relation, error) {
 	rel := &schema.Relation{
 		OID:             t.Origin.Table,
 		Namespace:       t.Name.Schema,

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 )
 
 const (
@@ -21,7 +20,7 @@ const (
 // stays empty until a writer with a lower floor ends, and is closed when no such writer is left.
 // One long transaction therefore keeps any number of gaps open at no cost per read.
 type gapTracker struct {
-	writers   []tracking.Writer
+	writers   []cursor.Writer
 	floors    []int64 // of each writer
 	known     int64   // highest position known at the last check
 	empty     int64   // the gaps up to here were empty at the last check
@@ -30,7 +29,7 @@ type gapTracker struct {
 
 // probe is the part of the gaps that one read examines.
 type probe struct {
-	gaps    progress.Ranges
+	gaps    cursor.Ranges
 	after   int64 // the gaps up to here are assumed to be still empty
 	partial bool  // more gaps follow, so the read must not include new rows
 }
@@ -43,8 +42,8 @@ func (p probe) end() int64 {
 	return math.MaxInt64
 }
 
-func (g *gapTracker) plan(gaps progress.Ranges) probe {
-	if len(gaps) <= tracking.FewGaps {
+func (g *gapTracker) plan(gaps cursor.Ranges) probe {
+	if len(gaps) <= cursor.FewGaps {
 		return probe{gaps: gaps}
 	}
 	rest := gaps.EndingAfter(g.empty)
@@ -52,18 +51,18 @@ func (g *gapTracker) plan(gaps progress.Ranges) probe {
 }
 
 // due reports whether the writers must be listed after a read.
-func (g *gapTracker) due(gaps progress.Ranges) bool {
-	return len(gaps) > tracking.FewGaps || len(gaps) > 0 && time.Since(g.checkedAt) >= tracking.GapEvery
+func (g *gapTracker) due(gaps cursor.Ranges) bool {
+	return len(gaps) > cursor.FewGaps || len(gaps) > 0 && time.Since(g.checkedAt) >= cursor.GapEvery
 }
 
 // update takes the writers that were listed after a read. The read returned every row from
 // p.after to covered, and known is the highest position seen so far. If update returns false,
 // the read may have missed an earlier row and must be repeated, to keep the order per key.
-func (g *gapTracker) update(now []tracking.Writer, p probe, covered, known int64) bool {
+func (g *gapTracker) update(now []cursor.Writer, p probe, covered, known int64) bool {
 	unchanged := g.known // nothing up to here was committed between the two checks
 	floors := slices.Repeat([]int64{g.known}, len(now))
 	matched := make([]bool, len(now))
-	index := tracking.IndexWriters(now)
+	index := cursor.IndexWriters(now)
 	for i, w := range g.writers {
 		if at, open := index.Find(w); open {
 			floors[at], matched[at] = min(floors[at], g.floors[i]), true

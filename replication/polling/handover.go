@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // handover is the state of a switch from polling to replication.
@@ -20,8 +20,8 @@ type handover struct {
 	announced  bool   // caughtUp is closed
 
 	requested atomic.Bool
-	lsn       pglogrepl.LSN       // a WAL position after the slot's creation
-	writers   tracking.WriterWait // that were open then
+	lsn       pglogrepl.LSN     // a WAL position after the slot's creation
+	writers   cursor.WriterWait // that were open then
 	checkedAt time.Time
 	final     bool // they have ended
 	complete  bool // and their rows have been read
@@ -44,7 +44,7 @@ func (h *handover) drained(step uint64) {
 }
 
 // restart repeats the wait for writers, because a table has joined.
-func (h *handover) restart() { h.writers, h.final, h.complete = tracking.WriterWait{}, false, false }
+func (h *handover) restart() { h.writers, h.final, h.complete = cursor.WriterWait{}, false, false }
 
 func (h *handover) acknowledged(step uint64) {
 	if !h.announced && h.backlogEnd != 0 && step >= h.backlogEnd {
@@ -57,12 +57,12 @@ func (h *handover) acknowledged(step uint64) {
 // that precedes the slot may still be invisible, for example while it waits for a standby.
 func (s *Source) prepareHandover(ctx context.Context) (err error) {
 	h := &s.handover
-	if h.final || s.incomplete || !h.requested.Load() || time.Since(h.checkedAt) < tracking.GapEvery {
+	if h.final || s.incomplete || !h.requested.Load() || time.Since(h.checkedAt) < cursor.GapEvery {
 		return nil
 	}
 	h.checkedAt = time.Now()
 	if h.lsn == 0 {
-		if h.lsn, err = tracking.CurrentLSN(ctx, s.conn); err != nil {
+		if h.lsn, err = query.CurrentLSN(ctx, s.conn); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (s *Source) switchToReplication(ctx context.Context) error {
 		return err
 	}
 	if s.hasUnpolled(entries) {
-		return tracking.Changed(errors.New("an outbox table was added during the switch to replication"))
+		return query.Changed(errors.New("an outbox table was added during the switch to replication"))
 	}
 	if _, err := s.conn.Exec(ctx, "SAVEPOINT released"); err != nil {
 		return fmt.Errorf("switch to replication: %w", err)
@@ -108,7 +108,7 @@ func (s *Source) switchToReplication(ctx context.Context) error {
 }
 
 func (s *Source) checkNumbering(ctx context.Context, o *outbox) error {
-	seen, err := o.numbered.Observe(ctx, s.conn, &o.acked, progress.Shallow)
+	seen, err := o.numbered.Observe(ctx, s.conn, &o.acked, cursor.Shallow)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *Source) checkNumbering(ctx context.Context, o *outbox) error {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, o.head.current, o.acked.Done)
 	}
 	if err == nil && reset != nil {
-		return tracking.Changed(errors.New(reset.Reason))
+		return query.Changed(errors.New(reset.Reason))
 	}
 	return err
 }

@@ -3,20 +3,20 @@ package polling
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
-// headWatch moves a table's progress.Head forward, and checks each stretch of positions once.
+// headWatch moves a table's cursor.Head forward, and checks each stretch of positions once.
 type headWatch struct {
-	current progress.Head
-	next    progress.Head
-	last    int64               // the sequence's value when next was seen
-	writers tracking.WriterWait // that were open when next was seen
+	current cursor.Head
+	next    cursor.Head
+	last    int64             // the sequence's value when next was seen
+	writers cursor.WriterWait // that were open when next was seen
 }
 
 // advanceHead takes one step. It halts polling if two rows share a position.
-func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *progress.Observation) error {
+func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *cursor.Observation) error {
 	w := &o.head
 	if !w.writers.Started {
 		now := seen.Head(&o.read)
@@ -30,8 +30,8 @@ func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *progress.Obse
 	if ended, err := w.writers.Ended(ctx, s.conn, []uint32{o.OID}); !ended {
 		return err
 	}
-	var reset *progress.Reset
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	var reset *cursor.Reset
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, w.current, o.read.Done)
 		return err
 	})

@@ -1,6 +1,6 @@
 package polling
 
-import "github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+import "github.com/outbox-relay/outbox-relay/internal/cursor"
 
 type step byte
 
@@ -21,11 +21,11 @@ type entry struct {
 	at     int64
 	from   int64 // only for pruned
 	count  int64
-	anchor *progress.Anchor // applies after the last step
+	anchor *cursor.Anchor // applies after the last step
 }
 
 // apply takes the first n steps of the entry.
-func (e *entry) apply(c *progress.Cursor, n int64) {
+func (e *entry) apply(c *cursor.Cursor, n int64) {
 	switch e.kind {
 	case rowRead:
 		for i := range n {
@@ -38,7 +38,7 @@ func (e *entry) apply(c *progress.Cursor, n int64) {
 	case vacated:
 		c.Vacate(e.at)
 	case pruned:
-		c.Skipped.Add(progress.Range{Lo: e.from, Hi: e.at})
+		c.Skipped.Add(cursor.Range{Lo: e.from, Hi: e.at})
 	}
 	if e.anchor != nil && n == e.count {
 		c.Anchor = e.anchor

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -74,7 +74,7 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 
 // recentlySkipped returns the ranges in which a late row is most likely. Reading them together
 // with new rows keeps such a row ahead of the next event of its key.
-func (o *outbox) recentlySkipped() progress.Ranges {
+func (o *outbox) recentlySkipped() cursor.Ranges {
 	if o.numbered.Generated {
 		return nil
 	}

@@ -6,15 +6,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // lead waits until this process has the lease, and returns the tables with their progress rows.
-func (s *Source) lead(ctx context.Context) (*tracking.Survey, map[uint32]*progress.Row, error) {
+func (s *Source) lead(ctx context.Context) (*survey.Result, map[uint32]*progress.Row, error) {
 	for {
-		survey, err := s.readyTables(ctx)
+		found, err := s.readyTables(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -25,14 +27,14 @@ func (s *Source) lead(ctx context.Context) (*tracking.Survey, map[uint32]*progre
 			continue
 		}
 		requested := time.Now()
-		rows, err := s.cfg.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(survey.Ready))
+		rows, err := s.store.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(found.Ready))
 		if err != nil {
 			return nil, nil, err
 		}
 		if len(rows) > 0 {
 			s.renewed(requested)
 			s.reportTakeover(rows)
-			return survey, rows, nil
+			return found, rows, nil
 		}
 		if err := s.standBy(ctx); err != nil {
 			return nil, nil, err
@@ -52,13 +54,13 @@ func (s *Source) reportTakeover(rows map[uint32]*progress.Row) {
 // standBy waits until no other relay holds the lease. It pauses at least once.
 func (s *Source) standBy(ctx context.Context) error {
 	for first := true; ; first = false {
-		owner, left, held, err := s.cfg.Leader(ctx, s.conn)
+		owner, left, held, err := s.store.Leader(ctx, s.conn)
 		if err != nil || !held && !first {
 			return err
 		}
 		s.report.WaitingForLease(owner, left)
 		// With jitter, so that standby relays do not query in step.
-		if err := tracking.Wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
+		if err := query.Wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
 			return err
 		}
 	}
@@ -66,14 +68,14 @@ func (s *Source) standBy(ctx context.Context) error {
 
 // write stores the acknowledged progress of tables, and renews the lease on their rows.
 func (s *Source) write(ctx context.Context, outboxes ...*outbox) error {
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
-	writes := make([]tracking.Write, len(outboxes))
+	writes := make([]progress.Write, len(outboxes))
 	for i, o := range outboxes {
-		writes[i] = tracking.Write{Row: &o.stored, Record: o.record(s.cfg.Lease)}
+		writes[i] = progress.Write{Row: &o.stored, Record: o.record(s.cfg.Lease)}
 	}
 	requested := time.Now()
-	if err := s.cfg.SaveAll(ctx, s.conn, writes); err != nil {
+	if err := s.store.SaveAll(ctx, s.conn, writes); err != nil {
 		return err
 	}
 	for _, o := range outboxes {
@@ -90,7 +92,7 @@ const inFlightTimeout = 3 * time.Second
 func (s *Source) storeAcknowledged(ctx context.Context, h replication.Handler) {
 	h.Flush()
 	for deadline := time.Now().Add(inFlightTimeout); s.tick(ctx, h) == nil && len(s.journal.entries) > 0; {
-		if time.Now().After(deadline) || tracking.Wait(ctx, ctx, tracking.GapEvery) != nil {
+		if time.Now().After(deadline) || query.Wait(ctx, ctx, cursor.GapEvery) != nil {
 			break
 		}
 	}

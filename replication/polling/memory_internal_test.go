@@ -5,15 +5,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 )
 
 func TestJournalReplaysExactlyTheAcknowledgedSteps(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(5, 6))
-	o := &outbox{numbered: new(progress.Table)}
+	o := &outbox{numbered: new(cursor.Table)}
 	var j journal
-	history := []progress.Cursor{{}}
+	history := []cursor.Cursor{{}}
 	for range 2000 {
 		e := entry{of: o, kind: rowRead, at: o.read.Done + 1}
 		if random.IntN(4) == 0 {
@@ -36,7 +36,7 @@ func TestJournalStaysSmallBehindABlockedEvent(t *testing.T) {
 	var j journal
 	o := new(outbox)
 	for position := range int64(100_000) {
-		j.add(entry{of: o, kind: rowRead, at: position + 1, anchor: new(progress.Anchor)})
+		j.add(entry{of: o, kind: rowRead, at: position + 1, anchor: new(cursor.Anchor)})
 	}
 	if len(j.entries) > maxAnchors {
 		t.Errorf("%d entries", len(j.entries))

@@ -5,20 +5,21 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // outbox is the state of one polled table.
 type outbox struct {
-	tracking.Table
+	survey.Table
 	log       zerolog.Logger
 	lateLog   loglimit.Limiter
 	unusedLog loglimit.Limiter
 
-	numbered    *progress.Table
+	numbered    *cursor.Table
 	rel         *schema.Relation
 	describedAt time.Time
 	announced   bool // the Handler knows rel
@@ -26,14 +27,14 @@ type outbox struct {
 	queries     queries
 	dropped     bool
 
-	read     progress.Cursor
-	acked    progress.Cursor
-	verified progress.Horizon
+	read     cursor.Cursor
+	acked    cursor.Cursor
+	verified cursor.Horizon
 	backlog  bool   // the last read was full
 	streak   int    // consecutive rounds that found rows
 	lastStep uint64 // of the journal
 
-	stored    tracking.StoredRow
+	stored    progress.StoredRow
 	unwritten bool      // acked has moved since it was written
 	stale     bool      // only state has, so the next lease renewal is soon enough
 	writtenAt time.Time // when the last write was requested
@@ -68,8 +69,8 @@ func (o *outbox) state() progress.State {
 }
 
 // record is the acknowledged progress, to be stored with a lease.
-func (o *outbox) record(lease time.Duration) tracking.Record {
-	return tracking.Record{Cursor: &o.acked, State: o.state(), Begun: o.begun, Lease: lease}
+func (o *outbox) record(lease time.Duration) progress.Record {
+	return progress.Record{Cursor: &o.acked, State: o.state(), Begun: o.begun, Lease: lease}
 }
 
 // wrote notes that the progress was stored.

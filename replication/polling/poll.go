@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -102,7 +102,7 @@ func (s *Source) pollTable(ctx context.Context, o *outbox, h replication.Handler
 		covered = s.batch.last()
 	}
 	if o.tracker.due(o.read.Gaps) {
-		writers, err := tracking.ListWriters(ctx, s.conn, []uint32{o.OID})
+		writers, err := cursor.ListWriters(ctx, s.conn, []uint32{o.OID})
 		if err != nil || !o.tracker.update(writers, plan, covered, known) {
 			return moreRows, err
 		}

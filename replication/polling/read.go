@@ -9,8 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -41,7 +42,7 @@ type queries struct {
 	readNew, readRanges string
 }
 
-func newQueries(t *progress.Table, columns string) queries {
+func newQueries(t *cursor.Table, columns string) queries {
 	return queries{
 		peekNew:    t.SQL(peekNewSQL),
 		peekRanges: t.SQL(peekRangesSQL),
@@ -52,37 +53,37 @@ func newQueries(t *progress.Table, columns string) queries {
 
 // scope selects the rows in ranges, and those above after.
 type scope struct {
-	ranges progress.Ranges
+	ranges cursor.Ranges
 	after  int64
 }
 
 // noNewRows is the scope.after of a read that only probes ranges.
 const noNewRows = math.MaxInt64
 
-func (s scope) statement(newSQL, rangesSQL string, second int64, row func([][]byte) error) tracking.Statement {
+func (s scope) statement(newSQL, rangesSQL string, second int64, row func([][]byte) error) query.Statement {
 	if len(s.ranges) == 0 {
-		return tracking.Statement{SQL: newSQL, Params: [][]byte{tracking.Integer(s.after), tracking.Integer(second)}, Row: row}
+		return query.Statement{SQL: newSQL, Params: [][]byte{query.Integer(s.after), query.Integer(second)}, Row: row}
 	}
 	lo, hi := s.ranges.Arrays()
-	return tracking.Statement{SQL: rangesSQL, Params: [][]byte{tracking.Integer(s.after), tracking.Integer(second), lo, hi}, Row: row}
+	return query.Statement{SQL: rangesSQL, Params: [][]byte{query.Integer(s.after), query.Integer(second), lo, hi}, Row: row}
 }
 
 // peek reports whether a read is needed: the scope has a row, or the sequence was set back.
 func (o *outbox) peek(ctx context.Context, conn *pgx.Conn, in scope) (found bool, err error) {
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
-	query := in.statement(o.queries.peekNew, o.queries.peekRanges, o.read.Done, func([][]byte) error {
+	peek := in.statement(o.queries.peekNew, o.queries.peekRanges, o.read.Done, func([][]byte) error {
 		found = true
 		return nil
 	})
 	if len(in.ranges) > 0 {
-		err = tracking.Transact(ctx, conn, query)
+		err = query.Transact(ctx, conn, peek)
 	} else { // an idle table's query, from which nothing is concluded
-		result := conn.PgConn().ExecParams(ctx, query.SQL, query.Params, nil, nil, nil).Read()
+		result := conn.PgConn().ExecParams(ctx, peek.SQL, peek.Params, nil, nil, nil).Read()
 		found, err = len(result.Rows) > 0, result.Err
 	}
 	if err != nil {
-		return false, tracking.Passing(replication.Reading(o.rel, err))
+		return false, query.Classify(replication.Reading(o.rel, err))
 	}
 	return found, nil
 }
@@ -93,19 +94,19 @@ func (o *outbox) peek(ctx context.Context, conn *pgx.Conn, in scope) (found bool
 // The transaction also observes the table, while the read's lock keeps DDL out, and updates the
 // progress row. Its synchronous commit proves that the rows' own commits are durable.
 func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.Handler) (valid bool, err error) {
-	bounded, cancel := tracking.Asking(ctx)
+	bounded, cancel := query.Bound(ctx)
 	defer cancel()
 	s.batch.reset(len(o.rel.Columns), o.rel.Index(s.cfg.Position))
 	read := in.statement(o.queries.readNew, o.queries.readRanges, int64(s.batch.limit), s.batch.add)
 
-	seen := new(progress.Observation)
-	observe := tracking.Statement{Row: func(values [][]byte) error { return json.Unmarshal(values[0], seen) }}
-	observe.SQL, observe.Params = o.numbered.ObserveSQL(&o.read, progress.Shallow)
+	seen := new(cursor.Observation)
+	observe := query.Statement{Row: func(values [][]byte) error { return json.Unmarshal(values[0], seen) }}
+	observe.SQL, observe.Params = o.numbered.ObserveSQL(&o.read, cursor.Shallow)
 
 	// A backlog stores its progress with each batch, which bounds the duplicates after a crash.
-	save, store := o.stored.Renew(&s.cfg, s.cfg.Lease), o.unwritten && (o.backlog || time.Since(o.writtenAt) >= writeAfter/2)
+	save, store := o.stored.Renew(s.store, s.cfg.Lease), o.unwritten && (o.backlog || time.Since(o.writtenAt) >= writeAfter/2)
 	if store {
-		if save, err = o.stored.Update(&s.cfg, o.record(s.cfg.Lease)); err != nil {
+		if save, err = o.stored.Update(s.store, o.record(s.cfg.Lease)); err != nil {
 			return false, fmt.Errorf("record the progress of %s: %w", o, err)
 		}
 	}
@@ -117,13 +118,13 @@ func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.H
 
 	requested := time.Now()
 	disable := rowlimit.Enable(s.conn.PgConn())
-	err = tracking.Transact(bounded, s.conn, read, observe, save)
+	err = query.Transact(bounded, s.conn, read, observe, save)
 	disable()
 	if err != nil {
-		return false, tracking.Passing(replication.Reading(o.rel, err))
+		return false, query.Classify(replication.Reading(o.rel, err))
 	}
 	if !leads {
-		return false, tracking.ErrLeaseLost
+		return false, progress.ErrLeaseLost
 	}
 	o.stored.Version++
 	if store {

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // ReceiptOrigin returns what the relay's exactly-once delivery needs to know about the table of the
@@ -34,7 +34,7 @@ func (s *Source) identify(ctx context.Context, o *outbox) {
 // acceptRepair notes that rows of two numberings share the positions up to last. Their receipts stay
 // valid, because the ids tell the rows apart, unless the ids are the positions.
 func (s *Source) acceptRepair(ctx context.Context, o *outbox, last int64) {
-	if s.cfg.PositionIsID() {
+	if len(s.cfg.EventColumns) > 0 && s.cfg.EventColumns[0] == s.cfg.Position {
 		s.renumber(ctx, o)
 	}
 	o.durable.SharedUpTo, o.durable.Repaired, o.stored.Urgent = last, false, true
@@ -50,7 +50,7 @@ func (s *Source) renumber(ctx context.Context, o *outbox) {
 // walPosition returns 0 where WAL functions are rejected, as on Aurora by default. A lost
 // connection fails the next statement too.
 func (s *Source) walPosition(ctx context.Context) pglogrepl.LSN {
-	now, err := tracking.CurrentLSN(ctx, s.conn)
+	now, err := query.CurrentLSN(ctx, s.conn)
 	if err != nil {
 		s.cfg.Log.Debug().Err(err).Msg("the WAL position is unavailable")
 	}

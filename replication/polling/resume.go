@@ -5,8 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // resume continues from a stored row, after checking that it still fits the table's numbering.
@@ -24,11 +25,11 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 	if row.State.Origin == o.numbered.Origin {
 		o.verified, o.head.current = row.State.Verified, row.State.Head
 	}
-	var seen *progress.Observation
-	var reset *progress.Reset
+	var seen *cursor.Observation
+	var reset *cursor.Reset
 	started := time.Now()
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
-		if seen, reset, err = o.numbered.CheckRow(ctx, s.conn, row); err != nil || reset != nil {
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil || reset != nil {
 			return err
 		}
 		o.changes.readAt = started
@@ -54,7 +55,7 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 
 // completeState derives from the table what the progress row does not store. pruned is the
 // number of delivered rows that were deleted since it was written.
-func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.State, seen *progress.Observation, pruned int64) error {
+func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.State, seen *cursor.Observation, pruned int64) error {
 	activity, err := o.numbered.Activity(ctx, s.conn)
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.S
 	case o.numbered.Origin:
 		baseline = stored.Activity
 		baseline.Deleted += pruned
-	case progress.Origin{}: // a new row, or one without the optional columns
+	case cursor.Origin{}: // a new row, or one without the optional columns
 		baseline.Deleted = min(pruned, activity.Deleted)
 		skipped, err := o.numbered.FindSkipped(ctx, s.conn, o.acked.Settled())
 		if err != nil {
@@ -74,7 +75,7 @@ func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.S
 	}
 	o.vanished.start(&o.acked, seen.Last, baseline, activity)
 	if o.acked.Anchor == nil {
-		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, progress.Range{Lo: 1, Hi: o.acked.Settled()}, s.cfg.EventColumns)
+		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, cursor.Range{Lo: 1, Hi: o.acked.Settled()}, s.cfg.EventColumns)
 	}
 	return err
 }
@@ -84,10 +85,10 @@ const cleanupGrace = time.Second
 
 // awaitCleanup gives a Mixed reset time to become a clean one. setval takes effect at once,
 // while a DELETE in the same transaction is visible only after the commit.
-func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *progress.Reset) (reset *progress.Reset, seen *progress.Observation, err error) {
-	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && tracking.Wait(ctx, ctx, tracking.GapEvery) == nil; {
-		err = tracking.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
-			if seen, err = o.numbered.Observe(ctx, s.conn, &o.read, progress.Shallow); err == nil {
+func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *cursor.Reset) (reset *cursor.Reset, seen *cursor.Observation, err error) {
+	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && query.Wait(ctx, ctx, cursor.GapEvery) == nil; {
+		err = query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+			if seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow); err == nil {
 				reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
 			}
 			return err
@@ -101,7 +102,7 @@ func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *progress.Re
 
 // handleReset rewinds to the first reused position, or halts. Either is stored at once, because
 // the evidence disappears when the sequence catches up.
-func (s *Source) handleReset(ctx context.Context, o *outbox, reset *progress.Reset, seen *progress.Observation) error {
+func (s *Source) handleReset(ctx context.Context, o *outbox, reset *cursor.Reset, seen *cursor.Observation) error {
 	o.stored.Urgent = true
 	if reset.Mixed {
 		return s.halt(ctx, o, reset.Reason)
@@ -116,7 +117,7 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *progress.Res
 	o.read, o.verified = o.acked.Clone(), seen.Now
 	o.tracker, o.sweep, o.ages = gapTracker{}, sweep{}, ages{}
 	o.head = headWatch{current: seen.Head(&o.read)}
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		activity, err := o.numbered.Activity(ctx, s.conn)
 		if err != nil {
 			return err
@@ -136,15 +137,15 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *progress.Res
 
 // halt keeps every relay and the pruner away from the table until an operator repairs it.
 func (s *Source) halt(ctx context.Context, o *outbox, reason string) error {
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		if err := s.write(ctx, o); err != nil {
 			return err
 		}
-		return s.cfg.SetAll(ctx, s.conn, []*tracking.StoredRow{&o.stored}, `owner = $5, lease_until = 'infinity'`, reason)
+		return s.store.Halt(ctx, s.conn, &o.stored, reason)
 	})
 	if err != nil {
 		return err
 	}
 	row := &progress.Row{Migrated: o.stored.Migrated, State: o.state()}
-	return s.cfg.Problem("polling_setup", s.cfg.ReusedPositions(o.numbered, row, reason))
+	return progress.Misconfigured(s.store.ReusedPositions(o.numbered, row, reason))
 }

@@ -3,18 +3,21 @@ package polling
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // The default names of the progress table and of the position column.
 var (
-	DefaultProgress = tracking.DefaultProgress
-	DefaultPosition = tracking.DefaultPosition
+	DefaultProgress = progress.DefaultProgress
+	DefaultPosition = progress.DefaultPosition
 )
 
 // Setup says what a relay needs in the database.
+//
+// Deprecated: Run outbox-relay with -setup or -print-ddl.
 type Setup struct {
 	Name     string           // slot.name
 	Progress replication.Name // progress.table
@@ -28,14 +31,14 @@ type Setup struct {
 	// Implicit means that Tables is a default. The script then fails rather than create it beside another outbox.
 	Implicit bool
 
-	existing []*tracking.Table // set by Inspect
+	existing []*survey.Table // set by Inspect
 }
 
 // Inspect reads the catalog, so that SQL uses the tables that the relay would select: with their
 // actual spelling, partitioning and indexes, and also where Tables holds patterns. It changes nothing.
 func (s *Setup) Inspect(ctx context.Context, cfg Config) error {
 	script := s.script()
-	err := script.Inspect(ctx, tracking.Config(cfg))
+	err := script.Inspect(ctx, cfg)
 	s.existing = script.Existing
 	return err
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -22,7 +24,8 @@ import (
 // with each row: the order in which rows become visible is not that of their columns.
 // A row's own position names it, in the place of its transaction's.
 type Source struct {
-	cfg      tracking.Config
+	cfg      Config
+	store    progress.Store
 	report   Reporter
 	conn     *pgx.Conn
 	outboxes []*outbox
@@ -33,9 +36,9 @@ type Source struct {
 	handover handover
 	paused   atomic.Bool // the journal is full
 
-	published  atomic.Pointer[[]*outbox]      // outboxes, for other goroutines
-	unacquired atomic.Pointer[tracking.Table] // a new table whose progress row could not be acquired
-	incomplete bool                           // some table has a progress row, but is not polled
+	published  atomic.Pointer[[]*outbox]    // outboxes, for other goroutines
+	unacquired atomic.Pointer[survey.Table] // a new table whose progress row could not be acquired
+	incomplete bool                         // some table has a progress row, but is not polled
 
 	batch      batch
 	sending    *outbox // the table of the batch
@@ -58,7 +61,8 @@ const begin = 1
 func Open(ctx context.Context, cfg Config, report Reporter) (*Source, error) {
 	rows := cmp.Or(cfg.Batch, 1000)
 	s := &Source{
-		cfg:      tracking.Config(cfg),
+		cfg:      cfg,
+		store:    progress.StoreOf(&cfg),
 		report:   report,
 		journal:  journal{settled: begin, last: begin},
 		batch:    batch{maxRows: rows, limit: rows, maxBytes: cmp.Or(cfg.BatchSize, 2<<20)},
@@ -75,17 +79,17 @@ func (s *Source) open(ctx context.Context) (err error) {
 	if s.conn, err = s.cfg.Dial(ctx); err != nil {
 		return err
 	}
-	survey, rows, err := s.lead(ctx)
+	found, rows, err := s.lead(ctx)
 	if err != nil {
 		return err
 	}
-	if survey.Problems != nil {
-		s.cfg.Log.Error().Err(survey.Problems).Msg("some outbox tables cannot be polled; polling the others")
+	if found.Problems != nil {
+		s.cfg.Log.Error().Err(found.Problems).Msg("some outbox tables cannot be polled; polling the others")
 	}
-	if survey.Dropped != nil {
-		s.cfg.Log.Warn().Err(survey.Dropped).Msg("ignoring the progress of dropped tables")
+	if found.Dropped != nil {
+		s.cfg.Log.Warn().Err(found.Dropped).Msg("ignoring the progress of dropped tables")
 	}
-	return s.admit(ctx, survey.Ready, rows)
+	return s.admit(ctx, found.Ready, rows)
 }
 
 // tables are the OIDs of those that are polled.
@@ -104,7 +108,7 @@ func (s *Source) Position() replication.Position {
 // Describe looks again at the types of a table that the Handler was given: PostgreSQL
 // announces nowhere that an enum has a new value.
 func (s *Source) Describe(ctx context.Context, rel *schema.Relation) error {
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
 	if err := replication.NewTypes(s.conn).Describe(ctx, rel); err != nil {
 		return fmt.Errorf("look up the types of %s: %w", rel, err)
@@ -146,7 +150,7 @@ func (s *Source) heard() {
 func (s *Source) Run(ctx, stop context.Context, h replication.Handler) error {
 	s.tickedAt = time.Now() // the Handler takes a tick for a sign that reading works
 	err := because(ctx, s.run(ctx, stop, h))
-	if err != nil && replication.Reason(err) == tracking.ReasonChanged {
+	if err != nil && replication.Reason(err) == query.ReasonChanged {
 		s.storeAcknowledged(ctx, h)
 	}
 	return err
@@ -186,7 +190,7 @@ func (s *Source) run(ctx, stop context.Context, h replication.Handler) error {
 			continue
 		}
 		h.Flush()
-		if err := tracking.Wait(ctx, stop, idle); err != nil {
+		if err := query.Wait(ctx, stop, idle); err != nil {
 			return err
 		}
 		idle = min(idle*5/4, s.cfg.Pause)
@@ -267,7 +271,7 @@ func (s *Source) Wait(ctx context.Context, room <-chan struct{}, h replication.H
 // wait. If Run completed a HandOver and everything is acknowledged, it also switches the mode.
 func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	s.journal.settle(uint64(h.Confirmed()))
-	return tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		if s.handover.complete && len(s.journal.entries) == 0 {
 			return s.switchToReplication(ctx)
 		}
@@ -277,14 +281,14 @@ func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 
 // release stores the progress of all tables, gives up the lease and sets the mode. It must run in a transaction.
 func (s *Source) release(ctx context.Context, mode Mode) error {
-	writes := make([]tracking.Write, len(s.outboxes))
+	writes := make([]progress.Write, len(s.outboxes))
 	for i, o := range s.outboxes {
-		writes[i] = tracking.Write{Row: &o.stored, Record: o.record(0)}
+		writes[i] = progress.Write{Row: &o.stored, Record: o.record(0)}
 		if mode == Streams {
 			writes[i].Record.State.Swept = s.handover.lsn
 		}
 	}
-	return s.cfg.ReleaseAll(ctx, s.conn, writes, mode)
+	return s.store.ReleaseAll(ctx, s.conn, writes, mode)
 }
 
 // Done is how far each table was acknowledged when its progress was last counted.

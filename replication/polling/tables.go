@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -21,28 +21,28 @@ const (
 )
 
 // readyTables returns the tables that can be polled. It fails if there is none.
-func (s *Source) readyTables(ctx context.Context) (*tracking.Survey, error) {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+func (s *Source) readyTables(ctx context.Context) (*survey.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
-	survey, err := s.cfg.Survey(ctx, s.conn)
+	found, err := survey.Outboxes(ctx, s.conn, &s.cfg)
 	if err != nil {
 		return nil, err
 	}
-	if len(survey.Ready) == 0 {
-		return nil, survey.Err()
+	if len(found.Ready) == 0 {
+		return nil, found.Err()
 	}
-	return survey, s.cfg.CheckHalted(ctx, s.conn, false)
+	return found, s.store.CheckHalted(ctx, s.conn, false)
 }
 
 // admit starts to poll tables whose progress rows this process has just acquired.
-func (s *Source) admit(ctx context.Context, tables []*tracking.Table, rows map[uint32]*progress.Row) error {
+func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uint32]*progress.Row) error {
 	entries, err := s.overview(ctx)
 	if err != nil {
 		return err
 	}
 	joining := make([]*outbox, len(tables))
 	for i, t := range tables {
-		o := &outbox{Table: *t, log: s.cfg.Log.With().Stringer("table", t).Logger(), stored: tracking.NewStoredRow(rows[t.OID])}
+		o := &outbox{Table: *t, log: s.cfg.Log.With().Stringer("table", t).Logger(), stored: progress.NewStoredRow(rows[t.OID])}
 		o.changes.writes, o.changes.catalog = entries[t.OID].Writes, entries[t.OID].Catalog
 		for _, hazard := range t.Hazards() {
 			o.log.Warn().Msg(hazard)
@@ -77,7 +77,7 @@ func (s *Source) setOutboxes(all []*outbox) {
 // overview runs in a transaction of its own. Pinning turns JIT off, which the query's estimated cost
 // can trigger when there are many tables.
 func (s *Source) overview(ctx context.Context) (byTable map[uint32]progress.Entry, err error) {
-	err = tracking.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	err = query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
 		byTable, err = s.readOverview(ctx)
 		return err
 	})
@@ -86,7 +86,7 @@ func (s *Source) overview(ctx context.Context) (byTable map[uint32]progress.Entr
 
 // readOverview runs in the caller's transaction.
 func (s *Source) readOverview(ctx context.Context) (map[uint32]progress.Entry, error) {
-	entries, err := s.cfg.Store().Overview(ctx, s.conn)
+	entries, err := s.store.Overview(ctx, s.conn)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (s *Source) review(ctx context.Context) error {
 	for _, o := range s.outboxes {
 		e := entries[o.OID]
 		if e.Owner != s.cfg.Owner || e.Version != o.stored.Version {
-			return tracking.ErrLeaseLost
+			return progress.ErrLeaseLost
 		}
 		if e.Writes != o.changes.writes {
 			o.suspect()
@@ -151,17 +151,17 @@ func (s *Source) hasUnpolled(entries map[uint32]progress.Entry) bool {
 // admitNew starts to poll the tables that have become ready. The watcher reports the others.
 func (s *Source) admitNew(ctx context.Context) error {
 	s.surveyedAt = time.Now()
-	survey, err := s.readyTables(ctx)
+	found, err := s.readyTables(ctx)
 	if err != nil {
-		return tracking.Changed(err)
+		return query.Changed(err)
 	}
 	polled := s.tables()
-	tables := slices.DeleteFunc(survey.Ready, func(t *tracking.Table) bool { return slices.Contains(polled, t.OID) })
+	tables := slices.DeleteFunc(found.Ready, func(t *survey.Table) bool { return slices.Contains(polled, t.OID) })
 	if len(tables) == 0 {
 		s.unacquired.Store(nil)
 		return nil
 	}
-	rows, err := s.cfg.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(tables))
+	rows, err := s.store.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(tables))
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s *Source) admitNew(ctx context.Context) error {
 	return s.admit(ctx, tables, rows)
 }
 
-func oidsOf(tables []*tracking.Table) []uint32 {
+func oidsOf(tables []*survey.Table) []uint32 {
 	oids := make([]uint32, len(tables))
 	for i, t := range tables {
 		oids[i] = t.OID
@@ -186,15 +186,11 @@ func oidsOf(tables []*tracking.Table) []uint32 {
 
 // forgetDropped stops polling the tables that no longer exist. Their events in flight are still sent.
 func (s *Source) forgetDropped(ctx context.Context) error {
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
-	var dropped []uint32
-	err := s.conn.QueryRow(ctx, `SELECT ARRAY(SELECT outbox FROM unnest($1::oid[]) outbox WHERE `+progress.DroppedSQL+`)`, s.tables()).Scan(&dropped)
-	if err != nil {
-		return fmt.Errorf("look for dropped outbox tables: %w", err)
-	}
+	dropped, err := progress.Dropped(ctx, s.conn, s.tables())
 	if len(dropped) == 0 {
-		return nil
+		return err
 	}
 	var left []*outbox
 	for _, o := range s.outboxes {
@@ -202,14 +198,14 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 			left = append(left, o)
 			continue
 		}
-		o.log.Warn().Err(s.cfg.DroppedRows()).Msg("the outbox table was dropped, and is no longer polled")
+		o.log.Warn().Err(s.store.DroppedRows()).Msg("the outbox table was dropped, and is no longer polled")
 		if unread := o.changes.last - o.read.Done; unread > 0 {
 			s.report.Vanished(o.String(), unread)
 		}
 	}
 	s.setOutboxes(left)
 	if len(left) == 0 {
-		return tracking.Changed(errors.New("every outbox table was dropped"))
+		return query.Changed(errors.New("every outbox table was dropped"))
 	}
 	s.renewedAt = time.Time{} // the row that carries the lease may be deleted at any moment
 	return nil
@@ -217,7 +213,7 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 
 // unlessDropped returns the error of a table's work, or nil if the table was dropped under it.
 func (s *Source) unlessDropped(ctx context.Context, o *outbox, err error) error {
-	if err == nil || s.sendFailed || replication.Reason(err) != tracking.ReasonChanged {
+	if err == nil || s.sendFailed || replication.Reason(err) != query.ReasonChanged {
 		return err
 	}
 	if s.forgetDropped(ctx) != nil || !o.dropped {

@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 const (
@@ -21,13 +22,13 @@ const (
 // unnumbered watches for new rows with a position below 1, as from an ORM that writes the column's zero value.
 type unnumbered struct {
 	searched bool
-	inserted int64 // progress.Activity.Inserted at the last search
+	inserted int64 // cursor.Activity.Inserted at the last search
 	nextAt   time.Time
 	found    int64
 }
 
 // warnAboutUnnumbered logs such rows whenever their number grows. Polling cannot send them.
-func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now progress.Activity) error {
+func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.Activity) error {
 	u, started := &o.unnumbered, time.Now()
 	if u.searched && u.inserted == now.Inserted {
 		return nil
@@ -41,14 +42,14 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now progres
 	// The index orders equal positions by their place in the table, so new rows usually come first.
 	sql := o.numbered.SQL(`SELECT count(*) FROM (SELECT xmin, $position FROM $outbox WHERE $position < 1
 		ORDER BY $position DESC LIMIT $limit) newest WHERE `, "$limit", strconv.Itoa(maxUnnumbered)) + condition
-	err := tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	err := query.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		return s.conn.QueryRow(ctx, sql, pgsession.Mode(s.conn, sql)).Scan(&found)
 	})
 	if err != nil {
 		return fmt.Errorf("look for rows of %s with a position below 1: %w", o, err)
 	}
 	if found > u.found {
-		o.log.Warn().Int64("rows", found).Err(tracking.Remedy(
+		o.log.Warn().Int64("rows", found).Err(repair.SQL(
 			fmt.Errorf("the application must leave column %s to its default. If these rows are undelivered events, number them to send them", s.cfg.Position),
 			o.numbered.SQL(`UPDATE $outbox SET $position = DEFAULT WHERE `)+condition)).
 			Msg("rows that were written after the setup have a position below 1, and are not sent")

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 )
 
 const (
@@ -26,28 +26,28 @@ const (
 type vanished struct {
 	// Events after the last row, as with insert-then-delete.
 	lastRow  int64
-	previous progress.Activity // at the last check
-	pruned   int64             // delivered rows up to here were gone by then
-	deleted  int64             // rows that were both inserted and deleted since lastRow
+	previous cursor.Activity // at the last check
+	pruned   int64           // delivered rows up to here were gone by then
+	deleted  int64           // rows that were both inserted and deleted since lastRow
 	reported int64
 	seenAt   atomic.Pointer[time.Time] // of the last report; nil once a row arrives
 
 	// Long runs, as when a cleanup job overtakes the relay.
 	runs      []unusedRun
-	baseline  progress.Activity // from before any unread row was inserted
-	candidate progress.Activity // the next baseline,
-	promoteAt int64             // once this position is settled
-	prunedAt  time.Time         // when delivered rows were last found deleted
+	baseline  cursor.Activity // from before any unread row was inserted
+	candidate cursor.Activity // the next baseline,
+	promoteAt int64           // once this position is settled
+	prunedAt  time.Time       // when delivered rows were last found deleted
 }
 
 type unusedRun struct {
-	progress.Range
+	cursor.Range
 	closedAt  time.Time
 	suspected bool // the last check found evidence
 }
 
 // start begins at a cursor. last is the sequence's value.
-func (v *vanished) start(c *progress.Cursor, last int64, baseline, now progress.Activity) {
+func (v *vanished) start(c *cursor.Cursor, last int64, baseline, now cursor.Activity) {
 	v.lastRow, v.pruned, v.deleted, v.reported, v.runs = c.Done, c.Vacated(), 0, 0, nil
 	v.previous, v.baseline, v.candidate, v.promoteAt = now, baseline, now, last
 }
@@ -57,7 +57,7 @@ func (v *vanished) rowRead(position int64) {
 	v.seenAt.Store(nil)
 }
 
-func (v *vanished) gapsClosed(gaps progress.Ranges) {
+func (v *vanished) gapsClosed(gaps cursor.Ranges) {
 	for _, gap := range gaps {
 		if gap.Len() >= longRun {
 			v.runs = append(v.runs, unusedRun{Range: gap, closedAt: time.Now()})
@@ -86,7 +86,7 @@ func (v *vanished) ongoing() bool {
 }
 
 // checkTail returns the number of events that have newly vanished after the last row.
-func (v *vanished) checkTail(c *progress.Cursor, last int64, now progress.Activity) int64 {
+func (v *vanished) checkTail(c *cursor.Cursor, last int64, now cursor.Activity) int64 {
 	// A backend reports a transaction's inserts and deletes together. While old rows are
 	// being pruned, rollbacks would look the same.
 	pruned := min(c.Vacated(), v.lastRow)
@@ -109,7 +109,7 @@ func (v *vanished) checkTail(c *progress.Cursor, last int64, now progress.Activi
 
 // checkRuns returns the number of positions in long runs whose rows were removed, and the
 // runs for which no such evidence has turned up.
-func (v *vanished) checkRuns(c *progress.Cursor, last int64, now progress.Activity) (removed int64, unexplained []progress.Range) {
+func (v *vanished) checkRuns(c *cursor.Cursor, last int64, now cursor.Activity) (removed int64, unexplained []cursor.Range) {
 	if now.Inserted < v.baseline.Inserted { // the statistics were reset
 		v.baseline.Inserted, v.baseline.Deleted, v.candidate = 0, 0, now
 	}
@@ -137,7 +137,7 @@ func (v *vanished) checkRuns(c *progress.Cursor, last int64, now progress.Activi
 	return removed, unexplained
 }
 
-func (s *Source) reportVanished(o *outbox, last int64, now progress.Activity) {
+func (s *Source) reportVanished(o *outbox, last int64, now cursor.Activity) {
 	tail := o.vanished.checkTail(&o.read, last, now)
 	removed, unexplained := o.vanished.checkRuns(&o.read, last, now)
 	if tail+removed > 0 {

@@ -8,7 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -41,7 +44,7 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func
 	var conn *pgx.Conn
 	for {
 		var s Sample
-		conn, s = sample(ctx, (*tracking.Config)(&cfg), conn)
+		conn, s = sample(ctx, &cfg, conn)
 		if ctx.Err() != nil {
 			replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
 			return
@@ -55,8 +58,8 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func
 }
 
 // sample looks over conn, or a new connection, and returns the one to use next.
-func sample(ctx context.Context, c *tracking.Config, conn *pgx.Conn) (*pgx.Conn, Sample) {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+func sample(ctx context.Context, c *Config, conn *pgx.Conn) (*pgx.Conn, Sample) {
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	s := Sample{At: time.Now()}
 	if conn == nil {
@@ -77,50 +80,49 @@ func sample(ctx context.Context, c *tracking.Config, conn *pgx.Conn) (*pgx.Conn,
 }
 
 // fill adds the tables that can be polled, and returns what is wrong with the others.
-func (s *Sample) fill(ctx context.Context, c *tracking.Config, conn *pgx.Conn) error {
+func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 	positions := make(map[string]int64)
 	s.positions = &positions
-	survey, err := c.Survey(ctx, conn)
+	found, err := survey.Outboxes(ctx, conn, c)
 	if err != nil {
 		return err
 	}
-	if len(survey.Ready) == 0 {
-		return survey.Err()
+	if len(found.Ready) == 0 {
+		return found.Err()
 	}
-	if err := c.CheckHalted(ctx, conn, false); err != nil {
+	if err := progress.StoreOf(c).CheckHalted(ctx, conn, false); err != nil {
 		return err
 	}
-	sequences := make([]uint32, len(survey.Ready))
-	for i, t := range survey.Ready {
+	sequences := make([]uint32, len(found.Ready))
+	for i, t := range found.Ready {
 		sequences[i] = t.SequenceOID
 	}
-	last, err := new(tracking.SequenceReader).Read(ctx, conn, sequences)
+	last, err := new(cursor.SequenceReader).Read(ctx, conn, sequences)
 	if err != nil {
 		return err
 	}
-	for i, t := range survey.Ready {
+	for i, t := range found.Ready {
 		positions[t.String()] = t.Done
 		s.Waiting += max(last[i], t.Done) - t.Done + t.Gaps
 		s.Gaps += t.Gaps
 		s.Leader = cmp.Or(s.Leader, t.Owner)
 	}
-	return survey.Problems
+	return found.Problems
 }
 
 // Check returns the outbox tables, or everything that would keep a relay from polling
 // them, with the SQL that mends it. It changes nothing.
-func Check(ctx context.Context, config Config) ([]*schema.Relation, error) {
-	cfg := tracking.Config(config)
+func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
 	conn, err := cfg.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	tables, err := cfg.TablesOf(ctx, conn)
+	tables, err := survey.AllReady(ctx, conn, &cfg)
 	if err != nil {
 		return nil, err
 	}
-	if err := cfg.CheckHalted(ctx, conn, true); err != nil {
+	if err := progress.StoreOf(&cfg).CheckHalted(ctx, conn, true); err != nil {
 		return nil, err
 	}
 	var relations []*schema.Relation
@@ -132,10 +134,4 @@ func Check(ctx context.Context, config Config) ([]*schema.Relation, error) {
 		relations = append(relations, rel)
 	}
 	return relations, nil
-}
-
-// Delivered is a condition for the rows of an outbox table that are done, or none of polling's.
-// A transaction that reads rows by it has the progress of the same moment.
-func (c *Config) Delivered() string {
-	return (*tracking.Config)(c).Store().Delivered()
 }

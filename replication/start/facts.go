@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -41,7 +41,7 @@ type Facts struct {
 	LockMine    bool
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
 
-	record   continuity.Record // read only by a Session
+	record   progress.SlotRecord // read only by a Session
 	shards   shardFacts
 	except   exceptClause
 	failover failoverFacts

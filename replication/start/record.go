@@ -9,15 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A slot manager such as Patroni recreates slots, and drops those that it does not know. So the
 // slot's continuity and an unfinished snapshot are also recorded outside of any slot.
 
-func (c *Config) continuity() continuity.Store {
-	return continuity.Store{Table: c.Progress, Slot: c.Slot}
+func (c *Config) store() progress.Store {
+	return progress.Store{Table: c.Progress, Relay: c.Slot}
 }
 
 // readRecord must follow the reading of the slot. A table that cannot be read says nothing.
@@ -27,7 +27,7 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	f.record, err = s.cfg.continuity().Load(ctx, s.sql)
+	f.record, err = s.cfg.store().LoadSlotRecord(ctx, s.sql)
 	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !s.sql.IsClosed() {
 		return nil
 	}
@@ -44,13 +44,13 @@ func (j *judge) replaced() bool {
 	if j.Slot.Active && j.Slot.ActivePID != j.Self || j.cfg.resends() {
 		return false
 	}
-	return j.record.Exceeded(at, continuity.HistoryOf(j.History))
+	return j.record.Exceeded(at, progress.HistoryOf(j.History))
 }
 
 func (j *judge) replacedSlot() error {
 	return j.sendAgain("slot_lost", "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
 		"so events may be missing in Kafka. If nothing is missing, as after pg_upgrade or a rollback to an older release, accept the slot with %s",
-		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit, j.cfg.continuity().ForgetSQL())
+		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit, j.cfg.store().ForgetLimitSQL())
 }
 
 // resends reports the command of a manual recovery. It must send its rows even if a slot manager
@@ -66,7 +66,7 @@ func (s *Session) forgetLimit(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	return s.cfg.continuity().Forget(ctx, s.sql)
+	return s.cfg.store().ForgetLimit(ctx, s.sql)
 }
 
 const commentSnapshot = "; snapshot unfinished"
@@ -85,7 +85,7 @@ func (j *judge) abandonSnapshotSQL() (sql string) {
 		sql += fmt.Sprintf("\tSELECT pg_drop_replication_slot(%s);\n", replication.Literal(MarkerName(j.cfg.Slot)))
 	}
 	if j.record.SnapshotUnfinished {
-		sql += "\t" + j.cfg.continuity().EndSnapshotSQL() + ";\n"
+		sql += "\t" + j.cfg.store().EndSnapshotSQL() + ";\n"
 	}
 	if j.commentIs(j.cfg, commentSnapshot) {
 		sql += "\t" + commentSQL(j.cfg.Publication, commentSlot+j.cfg.Slot) + ";\n"
@@ -100,7 +100,7 @@ func (s *Session) recordSnapshot(ctx context.Context, f *Facts) error {
 	switch p := f.Publication; {
 	case f.record.Writable:
 		f.record.SnapshotUnfinished = true
-		if err := s.cfg.continuity().BeginSnapshot(ctx, s.sql); err != nil {
+		if err := s.cfg.store().BeginSnapshot(ctx, s.sql); err != nil {
 			return err
 		}
 		return s.acceptSlot(ctx, f)
@@ -122,7 +122,7 @@ func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
 	if created && s.exported != "" { // a slot manager may have created the slot before the marker was copied
 		joins = f.Marker
 	}
-	return s.cfg.continuity().Accept(ctx, s.sql, pglogrepl.LSN(joins.ConfirmedFlushLSN), continuity.HistoryOf(f.History))
+	return s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(joins.ConfirmedFlushLSN), progress.HistoryOf(f.History))
 }
 
 func (s *Session) clearSnapshotRecord(ctx context.Context, conn *pgx.Conn) error {
@@ -134,5 +134,5 @@ func (s *Session) clearSnapshotRecord(ctx context.Context, conn *pgx.Conn) error
 	if !s.Facts.record.SnapshotUnfinished {
 		return nil
 	}
-	return s.cfg.continuity().EndSnapshot(ctx, conn)
+	return s.cfg.store().EndSnapshot(ctx, conn)
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -20,7 +22,7 @@ const (
 // catalog is what a Session knows about the outbox tables as a whole. Its cost does not grow
 // with idle tables, beyond a few statements that list them.
 type catalog struct {
-	ready        map[uint32]*tracking.Table
+	ready        map[uint32]*survey.Table
 	publications map[uint32]string
 	setupErr     error // why other tables cannot be tracked
 	surveyedAt   time.Time
@@ -35,11 +37,11 @@ type catalog struct {
 func (s *Session) survey(ctx context.Context) error {
 	s.surveyedAt = time.Now()
 	err := s.transact(ctx, func(ctx context.Context) error {
-		found, err := s.cfg.Survey(ctx, s.conn)
+		found, err := survey.Outboxes(ctx, s.conn, &s.cfg.Config)
 		if err != nil {
 			return err
 		}
-		s.ready, s.setupErr = make(map[uint32]*tracking.Table), found.Problems
+		s.ready, s.setupErr = make(map[uint32]*survey.Table), found.Problems
 		for _, t := range found.Ready {
 			s.ready[t.OID] = t
 		}
@@ -77,11 +79,11 @@ func (s *Session) join(ctx context.Context) error {
 }
 
 func (s *Session) track(ctx context.Context, rows []progress.Row) error {
-	described, err := s.cfg.Store().DescribeAll(ctx, s.conn, oidsOf(rows))
+	described, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, oidsOf(rows))
 	if err != nil {
 		return err
 	}
-	now, err := tracking.CurrentLSN(ctx, s.conn)
+	now, err := query.CurrentLSN(ctx, s.conn)
 	if err != nil {
 		return err
 	}
@@ -89,7 +91,7 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 	established := s.checkpointed || slices.ContainsFunc(s.sorted(), func(t *table) bool { return t.based })
 	for _, row := range rows {
 		if row.Owner != s.cfg.Owner {
-			return tracking.ErrLeaseLost
+			return progress.ErrLeaseLost
 		}
 		if numbered := described[row.OID]; numbered != nil {
 			t := newTable(&row, numbered, established, now)
@@ -125,7 +127,7 @@ func (s *Session) watchCatalog(ctx context.Context) error {
 	s.overviewAt = time.Now()
 	var entries []progress.Entry
 	err := s.transact(ctx, func(ctx context.Context) (err error) {
-		entries, err = s.cfg.Store().Overview(ctx, s.conn)
+		entries, err = s.cfg.store().Overview(ctx, s.conn)
 		return err
 	})
 	if err != nil {
@@ -162,7 +164,7 @@ func (s *Session) noteOverview(entries []progress.Entry) (changed bool, _ error)
 			continue
 		}
 		if e.Owner != s.cfg.Owner || e.Version != t.stored.Version {
-			return false, tracking.ErrLeaseLost
+			return false, progress.ErrLeaseLost
 		}
 		if e.Catalog != t.entry.Catalog && t.entry.Catalog != "" {
 			changed, t.redefined = true, true

@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -25,8 +25,8 @@ import (
 
 // comparison is the part of that state that all tables share.
 type comparison struct {
-	sequences tracking.SequenceReader
-	writers   tracking.WriterWait
+	sequences cursor.SequenceReader
+	writers   cursor.WriterWait
 	barrier   pglogrepl.LSN // the session's first
 	sampledAt time.Time     // of probe.sample
 	targetAt  time.Time     // of probe.target
@@ -51,9 +51,9 @@ type probe struct {
 
 	// Acknowledged rows that the table lacked. They count as deleted only after their writers have
 	// ended, because a row can be streamed before it is visible.
-	absent        progress.Ranges
-	absentAwaited progress.Ranges
-	absentSettled progress.Ranges
+	absent        cursor.Ranges
+	absentAwaited cursor.Ranges
+	absentSettled cursor.Ranges
 }
 
 // suspect is a row that the stream must carry before it passes the barrier.
@@ -97,14 +97,14 @@ func (s *Session) readSequences(ctx context.Context) error {
 	for i, t := range tables {
 		oids[i] = t.numbered.SequenceOID
 	}
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
 	values, err := s.sequences.Read(ctx, s.conn, oids)
 	if err != nil {
 		return err
 	}
 	for i, t := range tables {
-		t.due = t.due || values[i] != t.signal || values[i] == tracking.Unreadable || t.warning != nil
+		t.due = t.due || values[i] != t.signal || values[i] == cursor.Unreadable || t.warning != nil
 		t.signal = values[i]
 	}
 	return nil
@@ -177,7 +177,7 @@ func (s *Session) checkWriters(ctx context.Context) error {
 		s.writers.Started = true
 		return err
 	}
-	s.writers = tracking.WriterWait{}
+	s.writers = cursor.WriterWait{}
 	for _, t := range s.tables {
 		t.settled = t.awaited
 		t.absentSettled.Add(t.absentAwaited...)
@@ -199,7 +199,7 @@ func (t *table) sweeps() bool {
 // probe looks for rows that the cursor does not cover, and closes the gaps that have none.
 func (s *Session) probe(ctx context.Context, t *table) (err error) {
 	if t.sweeps() {
-		late, err := lowestRow(ctx, s.conn, t.numbered, t.cursor.Skipped)
+		late, err := t.numbered.LowestRow(ctx, s.conn, t.cursor.Skipped)
 		if err != nil {
 			return err
 		}
@@ -208,7 +208,7 @@ func (s *Session) probe(ctx context.Context, t *table) (err error) {
 			t.suspect, t.sweptAt = &suspect{position: late}, time.Time{}
 		}
 	}
-	if t.lowest, err = lowestRow(ctx, s.conn, t.numbered, t.open(t.sample).Within(1, t.sample)); err != nil {
+	if t.lowest, err = t.numbered.LowestRow(ctx, s.conn, t.open(t.sample).Within(1, t.sample)); err != nil {
 		return err
 	}
 	empty := min(t.settled, t.sample)

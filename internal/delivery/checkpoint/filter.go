@@ -5,8 +5,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -36,7 +36,7 @@ func (f *filter) position(rel *schema.Relation, values []schema.Datum) (position
 	if f.at < 0 {
 		return 0, false, nil
 	}
-	position, err = tracking.Parse(values[f.at])
+	position, err = cursor.Parse(values[f.at])
 	if err != nil && f.rows[rel.OID] != nil {
 		return 0, false, fmt.Errorf("column %s of %s: %w", f.column, rel, err)
 	}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // Leave is Run for a session that was opened with Stream.Leaving. It returns nil once polling can
@@ -50,7 +52,7 @@ func (s *Session) Barrier(ctx context.Context, waiting func(transactions int)) (
 	if err := s.visitAll(ctx, s.stream.Start.Confirmed); err != nil {
 		return 0, err
 	}
-	for s.writers = (tracking.WriterWait{}); ; {
+	for s.writers = (cursor.WriterWait{}); ; {
 		if err := s.checkWriters(ctx); err != nil {
 			return 0, err
 		}
@@ -58,7 +60,7 @@ func (s *Session) Barrier(ctx context.Context, waiting func(transactions int)) (
 			break
 		}
 		waiting(len(s.writers.Left))
-		if err := tracking.Wait(ctx, ctx, tracking.GapEvery); err != nil {
+		if err := query.Wait(ctx, ctx, cursor.GapEvery); err != nil {
 			return 0, err
 		}
 	}
@@ -94,8 +96,8 @@ func (s *Session) SwitchToPolling(ctx context.Context) error {
 			return err
 		}
 	}
-	writes, _ := writesOf(tables)
-	err := s.transact(ctx, func(ctx context.Context) error { return s.cfg.ReleaseAll(ctx, s.conn, writes, tracking.Polls) })
+	writes := writesOf(tables)
+	err := s.transact(ctx, func(ctx context.Context) error { return s.cfg.store().ReleaseAll(ctx, s.conn, writes, progress.Polls) })
 	if err == nil {
 		s.claimed = false
 		s.ledger.allow(unlimited)
@@ -106,7 +108,7 @@ func (s *Session) SwitchToPolling(ctx context.Context) error {
 func (s *Session) prepareForPolling(ctx context.Context, t *table) error {
 	if t.unnumbered || t.trust != nil && t.trust.barrier == 0 {
 		if !t.based {
-			return tracking.Changed(fmt.Errorf("the sequence of %s was set back during the switch to polling", t.numbered.Name))
+			return query.Changed(fmt.Errorf("the sequence of %s was set back during the switch to polling", t.numbered.Name))
 		}
 		return nil // polling sends these rows again
 	}
@@ -118,7 +120,7 @@ func (s *Session) prepareForPolling(ctx context.Context, t *table) error {
 	}
 	// The newer rows must be sent again, or a key would end on an old event.
 	t.state.Bypassed = true
-	missing, err := lowestRow(ctx, s.conn, t.numbered, t.cursor.Gaps)
+	missing, err := t.numbered.LowestRow(ctx, s.conn, t.cursor.Gaps)
 	if missing != 0 {
 		t.rewind(missing - 1)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 )
 
 const (
@@ -44,13 +44,13 @@ type streamedRows struct {
 
 // batch is the acknowledged rows of one table.
 type batch struct {
-	positions  progress.Ranges
-	replayed   progress.Ranges // these may be covered already, or even pruned
-	unnumbered pglogrepl.LSN   // the last commit of a row without a position, or 0
-	belowOne   bool            // a row had a position that polling does not read
+	positions  cursor.Ranges
+	replayed   cursor.Ranges // these may be covered already, or even pruned
+	unnumbered pglogrepl.LSN // the last commit of a row without a position, or 0
+	belowOne   bool          // a row had a position that polling does not read
 }
 
-func (b *batch) addReplayed(sets ...progress.Ranges) {
+func (b *batch) addReplayed(sets ...cursor.Ranges) {
 	for _, set := range sets {
 		b.replayed.Add(set...)
 	}
@@ -87,7 +87,7 @@ func (l *ledger) settle(acked pglogrepl.LSN) {
 	n := 0
 	for ; n < len(l.inFlight) && l.inFlight[n].commit < acked; n++ {
 		r := l.inFlight[n]
-		b, positions := l.batch(r.table), progress.Range{Lo: max(r.lo, 1), Hi: r.hi}
+		b, positions := l.batch(r.table), cursor.Range{Lo: max(r.lo, 1), Hi: r.hi}
 		l.waiting = cmp.Or(l.waiting, r.commit)
 		switch {
 		case r.commit < l.replayUntil:

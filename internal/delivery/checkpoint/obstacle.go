@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -29,7 +29,7 @@ func (c *config) findObstacle(ctx context.Context, conn *pgx.Conn, row *progress
 	if row.Doubt != "" {
 		return obstacle{reason: row.Doubt}, nil
 	}
-	t, err := c.Store().Describe(ctx, conn, row.OID)
+	t, err := cursor.Describe(ctx, conn, c.Position, row.OID)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return obstacle{reason: fmt.Sprintf("the table with OID %d no longer has a column %s that owns a sequence", row.OID, c.Position)}, nil
 	}
@@ -39,17 +39,17 @@ func (c *config) findObstacle(ctx context.Context, conn *pgx.Conn, row *progress
 	if row.Fresh { // it joined after the other tables' checkpoint, and is sent from its first row
 		return none, nil
 	}
-	if !hasCheckpoint(row) {
+	if !row.HasCheckpoint() {
 		return obstacle{reason: fmt.Sprintf("%s has no checkpoint yet", t.Name)}, nil
 	}
-	seen, reset, err := t.CheckRow(ctx, conn, row)
+	seen, reset, err := row.Check(ctx, conn, t)
 	if err != nil {
 		return none, err
 	}
 	idle := seen.Last <= row.Settled()
 	switch {
 	case reset != nil && reset.Mixed:
-		return obstacle{reason: "positions were reused: " + reset.Reason, repair: c.Store().Repair(t, row)}, nil
+		return obstacle{reason: "positions were reused: " + reset.Reason, repair: c.store().Repair(t, row)}, nil
 	case reset != nil && !reset.Harmless:
 		return obstacle{reason: "positions were reused: " + reset.Reason}, nil
 	case seen.HasAnchor(), rolledBack(row):
@@ -70,10 +70,10 @@ func (c *config) findObstacle(ctx context.Context, conn *pgx.Conn, row *progress
 // rolledBack reports that a release without checkpoints has streamed since this one stored its
 // own. The pruner of that release deletes the anchor, which then proves no foreign cleanup.
 func rolledBack(row *progress.Row) bool {
-	return row.Mode == string(tracking.Streams) && row.State.AckedAbove != nil && row.Owner != "" && !continuity.KeepsLimit(row.Owner)
+	return row.Mode == string(progress.Streams) && row.State.AckedAbove != nil && row.Owner != "" && !progress.KeepsLimit(row.Owner)
 }
 
-func anchorDeleted(t *progress.Table) string {
+func anchorDeleted(t *cursor.Table) string {
 	return fmt.Sprintf("the last checkpointed row of %s was deleted, so a job other than outbox-pruner may also delete undelivered rows", t.Name)
 }
 
@@ -88,18 +88,18 @@ func (c *config) unrecoverable(cause RecoveryCause, found obstacle) error {
 			c.Name, causeText[cause], found.reason, advice)
 	}
 	if found.repair != "" {
-		return tracking.Remedy(problem("Raise the sequence and let the next start send every row from the first reused position, "+
+		return repair.SQL(problem("Raise the sequence and let the next start send every row from the first reused position, "+
 			"with duplicates and possibly out of order"), found.repair)
 	}
 	advice := "The application must write undelivered events again if their rows were deleted. "
 	if readable { // after polling, the stream's filter would discard them
-		advice += "The slot may still hold some of them, so first accept the slot with " + c.continuity().ForgetSQL() +
+		advice += "The slot may still hold some of them, so first accept the slot with " + c.store().ForgetLimitSQL() +
 			"; let a relay with -slot.recover=false catch up, and stop it. "
 	}
-	return tracking.Remedy(problem(advice+"Then let the next start send what the outbox still has"), c.Fill(toPollingSQL)+replication.Literal(c.Name))
+	return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), c.store().ToPollingSQL())
 }
 
 func (c *config) storedDoubt(doubt string) error {
-	return tracking.Remedy(fmt.Errorf("%s. Leave cleanup to outbox-pruner and publish all columns. Then clear this condition", doubt),
-		c.Fill(`UPDATE $progress SET doubt = NULL WHERE name = `)+replication.Literal(c.Name))
+	return repair.SQL(fmt.Errorf("%s. Leave cleanup to outbox-pruner and publish all columns. Then clear this condition", doubt),
+		c.store().ClearDoubtSQL())
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -49,7 +50,7 @@ func (r *RecoveryStarted) Error() string {
 // Recover switches to polling if the slot is unusable, and returns why. It also drops such a
 // slot. It returns no cause if the slot is usable, the tables are already polled, or there is no
 // checkpoint yet. If the tables may lack events, it returns an error of class Human.
-func Recover(ctx context.Context, shared tracking.Config) (cause RecoveryCause, err error) {
+func Recover(ctx context.Context, shared progress.Config) (cause RecoveryCause, err error) {
 	cfg := config{shared}
 	err = cfg.withCheckpoints(ctx, false, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		// The rows were read first: if another relay replaces the slot, their versions change.
@@ -78,7 +79,7 @@ var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes o
 // CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
 // speaks against recovering a later loss. The error has the reason SlotLost if the next start
 // would exit despite a usable slot. It changes nothing.
-func CheckRecovery(ctx context.Context, shared tracking.Config) error {
+func CheckRecovery(ctx context.Context, shared progress.Config) error {
 	cfg := config{shared}
 	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		slot, unusable, err := cfg.readSlot(ctx, conn)
@@ -90,9 +91,9 @@ func CheckRecovery(ctx context.Context, shared tracking.Config) error {
 		}
 		for _, row := range rows {
 			switch {
-			case row.Mode == string(tracking.Polls) && !row.Fresh:
+			case row.Mode == string(progress.Polls) && !row.Fresh:
 				continue
-			case !hasCheckpoint(&row):
+			case !row.HasCheckpoint():
 				return ErrNoCheckpoint
 			case row.Doubt != "":
 				return cfg.storedDoubt(row.Doubt)
@@ -114,7 +115,7 @@ func CheckRecovery(ctx context.Context, shared tracking.Config) error {
 
 // predictRefusal returns the error of a relay that would acquire an idle slot now, distrust it, and be unable to recover.
 func (c *config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot) error {
-	record, err := c.continuity().Load(ctx, conn)
+	record, err := c.store().LoadSlotRecord(ctx, conn)
 	if err != nil {
 		return err
 	}
@@ -142,14 +143,14 @@ func (c *config) checkRecoverable(ctx context.Context, conn *pgx.Conn, row *prog
 // withCheckpoints connects, checks the setup and calls do with the progress rows. Unless it is
 // strict, one table that is set up suffices.
 func (c *config) withCheckpoints(ctx context.Context, strict bool, do func(context.Context, *pgx.Conn, []progress.Row) error) error {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	conn, err := c.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	found, err := c.Survey(ctx, conn)
+	found, err := survey.Outboxes(ctx, conn, &c.Config)
 	if err != nil {
 		return err
 	}
@@ -161,14 +162,14 @@ func (c *config) withCheckpoints(ctx context.Context, strict bool, do func(conte
 		return err
 	}
 	if len(rows) > 0 && !rows[0].Migrated {
-		return c.notMigrated()
+		return c.store().NotMigrated()
 	}
 	return do(ctx, conn, rows)
 }
 
 // loadLive reads the progress rows of the tables that still exist.
 func (c *config) loadLive(ctx context.Context, conn *pgx.Conn) ([]progress.Row, error) {
-	rows, err := c.Store().Load(ctx, conn)
+	rows, err := c.store().Load(ctx, conn)
 	return withoutDropped(rows), err
 }
 
@@ -176,22 +177,13 @@ func withoutDropped(rows []progress.Row) []progress.Row {
 	return slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Dropped })
 }
 
-func (c *config) notMigrated() error {
-	return c.Problem("polling_setup", tracking.Remedy(fmt.Errorf("%s lacks the columns that -slot.recover needs", c.Progress),
-		repair.WithLockTimeout(progress.MigrationSQL(c.Progress))))
-}
-
-// hasCheckpoint is false for the position that the setup SQL stores, because older rows may
-// still wait in the slot, and for one that streaming without -slot.recover has left behind.
-func hasCheckpoint(row *progress.Row) bool { return !row.Fresh && row.Start != nil }
-
 // RecoverUndecodable starts a recovery after the stream has ended at WAL that its slot cannot decode.
 // It returns a *RecoveryStarted, or nil if some table has no checkpoint to recover from.
 func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) error {
 	if !s.cfg.Recover || s.setupErr != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	if err := s.Flush(ctx, acked, false); err != nil {
 		return err
@@ -207,7 +199,7 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 	}
 	for _, row := range rows {
 		if s.tables[row.OID] != nil && row.Owner != s.cfg.Owner {
-			return tracking.ErrLeaseLost
+			return progress.ErrLeaseLost
 		}
 	}
 	return s.startRecovery(ctx, rows, RowsNotStreamed)
@@ -223,28 +215,21 @@ func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause 
 	return err
 }
 
-const toPollingSQL = `UPDATE $progress SET mode = 'polling', filter_until = NULL, slot_seen = NULL, doubt = NULL, ` +
-	`owner = NULL, lease_until = '-infinity', version = version + 1 WHERE mode = 'replication' AND name = `
-
 // switchToPolling switches all rows or none. It does nothing unless one is streamed and has a checkpoint.
 func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause RecoveryCause) (switched bool, err error) {
-	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(tracking.Streams) })
-	if !slices.ContainsFunc(rows, func(r progress.Row) bool { return hasCheckpoint(&r) }) {
+	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
+	if !slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() }) {
 		return false, nil
 	}
-	err = tracking.Pinned(ctx, conn, func(ctx context.Context) error {
+	err = query.Pinned(ctx, conn, func(ctx context.Context) error {
 		published, err := publications(ctx, conn, oidsOf(rows))
 		if err != nil {
 			return err
 		}
 		for _, row := range rows {
 			// The update comes first, so that an outdated row is never the ground for a refusal.
-			tag, err := conn.Exec(ctx, c.Fill(toPollingSQL)+`$1 AND outbox = $2::oid AND version = $3`, c.Name, row.OID, row.Version)
-			if err != nil {
-				return fmt.Errorf("switch to polling: %w", err)
-			}
-			if tag.RowsAffected() == 0 {
-				return tracking.ErrModeChanged
+			if err := c.store().ToPolling(ctx, conn, &row); err != nil {
+				return err
 			}
 			if err := c.checkRecoverable(ctx, conn, &row, cause); err != nil {
 				return err
@@ -254,8 +239,7 @@ func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 				return err
 			}
 		}
-		_, err = conn.Exec(ctx, c.Fill(toPollingSQL)+`$1 AND `+progress.DroppedSQL, c.Name)
-		return err
+		return c.store().DroppedToPolling(ctx, conn)
 	})
 	return err == nil, err
 }
@@ -266,16 +250,19 @@ func (c *config) restoreOrder(ctx context.Context, conn *pgx.Conn, row *progress
 	if !suspected && len(row.Gaps) == 0 {
 		return nil
 	}
-	t, err := c.Store().Describe(ctx, conn, row.OID)
+	t, err := cursor.Describe(ctx, conn, c.Position, row.OID)
 	if err != nil {
 		return err
 	}
 	if !suspected { // the slot may have been lost before the comparison found them
-		if overtaken, err := t.Overtaken(ctx, conn, row, c.KeyColumn()); !overtaken {
+		if row.State.Origin != t.Origin {
+			return nil
+		}
+		if overtaken, err := t.Overtaken(ctx, conn, &row.Cursor, row.State.Verified, c.keyColumn()); !overtaken {
 			return err
 		}
 	}
-	missing, err := lowestRow(ctx, conn, t, row.Gaps)
+	missing, err := t.LowestRow(ctx, conn, row.Gaps)
 	if err != nil {
 		return err
 	}
@@ -283,9 +270,7 @@ func (c *config) restoreOrder(ctx context.Context, conn *pgx.Conn, row *progress
 	if missing != 0 {
 		done = missing - 1
 	}
-	_, err = conn.Exec(ctx, c.Fill(`UPDATE $progress SET done = $3, state = coalesce(state, '{}') || '{"bypassed": true}'
-		WHERE name = $1 AND outbox = $2::oid`), c.Name, row.OID, done)
-	if err != nil {
+	if err := c.store().Bypassed(ctx, conn, row.OID, done); err != nil {
 		return fmt.Errorf("rewind the progress of %s: %w", t.Name, err)
 	}
 	return nil

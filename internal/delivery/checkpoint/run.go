@@ -7,7 +7,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 const (
@@ -65,9 +66,9 @@ func (r *runner) loop(ctx context.Context, done func() bool) error {
 		}
 		pause := min(max(stepEvery, 10*time.Since(started)), maxStepEvery)
 		if r.starting() || r.hasUnvisited() {
-			pause = tracking.GapEvery
+			pause = cursor.GapEvery
 		}
-		if err := tracking.Wait(ctx, ctx, pause); err != nil {
+		if err := query.Wait(ctx, ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -134,7 +135,7 @@ func (r *runner) step(ctx context.Context) error {
 func (r *runner) beginRound(ctx context.Context) error {
 	if !r.tracksRows() {
 		// A server that shuts down waits for a confirmation, which needs this connection.
-		ctx, cancel := tracking.Asking(ctx)
+		ctx, cancel := query.Bound(ctx)
 		defer cancel()
 		return r.conn.Ping(ctx)
 	}

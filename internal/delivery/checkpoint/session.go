@@ -23,8 +23,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -73,22 +75,29 @@ type Session struct {
 }
 
 // config adds this package's queries to the shared configuration.
-type config struct{ tracking.Config }
+type config struct{ progress.Config }
 
-func (c *config) continuity() continuity.Store {
-	return continuity.Store{Table: c.Progress, Slot: c.Name}
+func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
+
+// keyColumn returns the column of the record's key, or "" if it is not known.
+func (c *config) keyColumn() string {
+	const key = 1
+	if len(c.EventColumns) <= key {
+		return ""
+	}
+	return c.EventColumns[key]
 }
 
 // Open begins a relay's turn to read the WAL. With Config.Recover, it returns a *RecoveryStarted
 // if the slot may lack events. A progress table that cannot be written is no error: Run reports it.
-func Open(ctx context.Context, cfg tracking.Config, stream Stream) (*Session, error) {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	conn, err := cfg.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Owner = continuity.Owner(cfg.Owner, continuity.HistoryOf(stream.Start))
+	cfg.Owner = progress.StreamOwner(cfg.Owner, progress.HistoryOf(stream.Start))
 	s := &Session{
 		cfg:      config{cfg},
 		stream:   stream,
@@ -112,7 +121,7 @@ func Open(ctx context.Context, cfg tracking.Config, stream Stream) (*Session, er
 
 func (s *Session) begin(ctx context.Context) error {
 	if s.stream.Leaving {
-		found, err := s.cfg.Survey(ctx, s.conn)
+		found, err := survey.Outboxes(ctx, s.conn, &s.cfg.Config)
 		if err != nil {
 			return err
 		}
@@ -185,8 +194,8 @@ const localCommitSQL = `SELECT pg_catalog.set_config('synchronous_commit', 'loca
 
 // transact runs do in a pinned transaction that waits only briefly for a lock.
 func (s *Session) transact(ctx context.Context, do func(context.Context) error) error {
-	return tracking.Pinned(ctx, s.conn, func(ctx context.Context) error {
-		if _, err := s.conn.Exec(ctx, continuity.LockTimeoutSQL+"; "+localCommitSQL); err != nil {
+	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
+		if _, err := s.conn.Exec(ctx, "SET LOCAL lock_timeout = '2s'; "+localCommitSQL); err != nil {
 			return err
 		}
 		return do(ctx)
@@ -199,14 +208,14 @@ func (s *Session) reconnect(ctx context.Context) error {
 	if !s.conn.IsClosed() && s.conn.PgConn().ParameterStatus("default_transaction_read_only") != "on" {
 		return nil
 	}
-	ctx, cancel := tracking.Asking(ctx)
+	ctx, cancel := query.Bound(ctx)
 	defer cancel()
 	conn, err := s.cfg.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	s.Close()
-	s.conn, s.sequences = conn, tracking.SequenceReader{}
+	s.conn, s.sequences = conn, cursor.SequenceReader{}
 	return nil
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -48,20 +48,13 @@ func (c *config) dropUnusableSlot(ctx context.Context, conn *pgx.Conn) error {
 	if slot == nil || cause == "" {
 		return err
 	}
-	_, err = conn.Exec(ctx, c.Fill(`SELECT pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots
-		WHERE slot_name = $1::text AND NOT active AND coalesce(confirmed_flush_lsn, '0/0') = $2::text::pg_lsn
-			AND (SELECT bool_and(mode = 'polling' AND NOT fresh) FROM $progress WHERE name = $1::text)`),
-		c.Name, pglogrepl.LSN(slot.ConfirmedFlushLSN).String())
-	if err != nil {
-		return fmt.Errorf("drop replication slot %q: %w", c.Name, err)
-	}
-	return nil
+	return c.store().DropSlotIfPolled(ctx, conn, pglogrepl.LSN(slot.ConfirmedFlushLSN))
 }
 
 // checkSlot starts a recovery if the slot that the stream reads may lack events. The comparison
 // would find those too, but only after newer events were sent.
 func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
-	record, err := s.cfg.continuity().Load(ctx, s.conn)
+	record, err := s.cfg.store().LoadSlotRecord(ctx, s.conn)
 	if err != nil {
 		return err
 	}
@@ -91,7 +84,7 @@ func (s *Session) trackable(rows []progress.Row) []progress.Row {
 // suspect returns why the slot may lack rows that follow the checkpoint. moved says that it is
 // beyond the stored limit.
 func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (RecoveryCause, error) {
-	described, err := c.Store().DescribeAll(ctx, conn, oidsOf(rows))
+	described, err := cursor.DescribeAll(ctx, conn, c.Position, oidsOf(rows))
 	if err != nil {
 		return "", err
 	}
@@ -103,13 +96,13 @@ func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Ro
 		var cause RecoveryCause
 		numbered := described[row.OID]
 		switch {
-		case numbered == nil || row.Mode != string(tracking.Streams) || !hasCheckpoint(&row):
+		case numbered == nil || row.Mode != string(progress.Streams) || !row.HasCheckpoint():
 			continue
 		case row.State.Origin != numbered.Origin:
 			return SlotRecreated, nil
 		case moved:
 			cause = SlotRecreated
-		case row.Owner != "" && !continuity.KeepsLimit(row.Owner) && pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
+		case row.Owner != "" && !progress.KeepsLimit(row.Owner) && pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
 			cause = SlotRecreated // older releases store a position at which they held the slot
 		case row.State.Publications != "" && row.State.Publications != published[row.OID]:
 			cause = RowsNotStreamed
@@ -124,14 +117,14 @@ func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Ro
 }
 
 // writtenSince reports whether a table may have events that its checkpoint does not cover.
-func writtenSince(ctx context.Context, conn *pgx.Conn, t *progress.Table, row *progress.Row) (bool, error) {
-	seen, reset, err := t.CheckRow(ctx, conn, row)
+func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *progress.Row) (bool, error) {
+	seen, reset, err := row.Check(ctx, conn, t)
 	if err != nil || reset != nil || seen.Last > row.Done {
 		return true, err
 	}
 	uncovered := slices.Clone(row.Gaps)
 	uncovered.Add(row.Skipped...)
-	position, err := lowestRow(ctx, conn, t, uncovered)
+	position, err := t.LowestRow(ctx, conn, uncovered)
 	return position != 0, err
 }
 
@@ -161,8 +154,8 @@ func publications(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uin
 }
 
 // Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
-func Describe(ctx context.Context, shared tracking.Config) (stream Stream, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, tracking.AskTimeout)
+func Describe(ctx context.Context, shared progress.Config) (stream Stream, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	cfg := config{shared}
 	conn, err := cfg.Dial(ctx)

@@ -2,14 +2,12 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // auditBudget bounds the time that one step spends on tables without acknowledged rows.
@@ -77,13 +75,13 @@ func (s *Session) storable(t *table) bool {
 // write stores the cursors and the limit in one transaction, and then releases the WAL up to acked.
 func (s *Session) write(ctx context.Context, acked pglogrepl.LSN, last bool) error {
 	var tables []*table
-	var before []tracking.StoredRow
+	var before []progress.StoredRow
 	for _, t := range s.sorted() {
 		if s.storable(t) {
 			tables, before = append(tables, t), append(before, t.stored)
 		}
 	}
-	var raised continuity.Raised
+	var raised progress.Raised
 	err := s.transact(ctx, func(ctx context.Context) (err error) {
 		// The limit comes first, because it can tell only then that the server is idle.
 		if raised, err = s.raise(ctx, acked); err != nil {
@@ -92,7 +90,7 @@ func (s *Session) write(ctx context.Context, acked pglogrepl.LSN, last bool) err
 		if err := s.save(ctx, tables); err != nil || !last || !s.migrated {
 			return err
 		}
-		return s.cfg.continuity().Stopped(ctx, s.conn, s.cfg.Owner)
+		return s.cfg.store().Stopped(ctx, s.conn)
 	})
 	if err != nil {
 		for i, t := range tables {
@@ -115,46 +113,30 @@ func (s *Session) write(ctx context.Context, acked pglogrepl.LSN, last bool) err
 	return nil
 }
 
-func (s *Session) raise(ctx context.Context, acked pglogrepl.LSN) (raised continuity.Raised, err error) {
+func (s *Session) raise(ctx context.Context, acked pglogrepl.LSN) (progress.Raised, error) {
 	if s.migrated {
-		raised, err = s.cfg.continuity().Raise(ctx, s.conn, s.cfg.Owner, acked)
-		if errors.Is(err, continuity.ErrNotOwner) {
-			err = tracking.ErrLeaseLost
-		}
-		return raised, err
+		return s.cfg.store().RaiseLimit(ctx, s.conn, acked)
 	}
-	// There is no column for a limit, but a barrier still needs a commit.
-	raised.Limit = unlimited
-	_, err = s.conn.Exec(ctx, s.cfg.Fill(`UPDATE $progress SET lease_until = clock_timestamp() WHERE name = $1 AND owner = $2`), s.cfg.Name, s.cfg.Owner)
-	if err == nil {
-		raised.Barrier, err = tracking.CurrentLSN(ctx, s.conn)
-	}
-	return raised, err
+	barrier, err := s.cfg.store().Touch(ctx, s.conn)
+	return progress.Raised{Limit: unlimited, Barrier: barrier}, err
 }
 
 func (s *Session) save(ctx context.Context, tables []*table) error {
 	for _, t := range s.tables {
 		if s.cfg.Recover && t.doubt != "" {
-			if err := t.stored.Set(ctx, s.conn, &s.cfg.Config, `doubt = coalesce(doubt, $5)`, t.doubt); err != nil {
+			if err := s.cfg.store().StoreDoubt(ctx, s.conn, &t.stored, t.doubt); err != nil {
 				return err
 			}
 		}
 	}
-	if len(tables) == 0 {
-		return nil
-	}
-	writes, rows := writesOf(tables)
-	if err := s.cfg.SaveAll(ctx, s.conn, writes); err != nil {
-		return err
-	}
-	return s.cfg.SetAll(ctx, s.conn, rows, `checkpoint_at = clock_timestamp(), start_position = least(start_position, (state ->> 'acked_above')::int8)`)
+	return s.cfg.store().SaveCheckpoints(ctx, s.conn, writesOf(tables))
 }
 
-func writesOf(tables []*table) (writes []tracking.Write, rows []*tracking.StoredRow) {
+func writesOf(tables []*table) (writes []progress.Write) {
 	for _, t := range tables {
-		writes, rows = append(writes, tracking.Write{Row: &t.stored, Record: t.record()}), append(rows, &t.stored)
+		writes = append(writes, progress.Write{Row: &t.stored, Record: t.record()})
 	}
-	return writes, rows
+	return writes
 }
 
 // Flush stores what is acknowledged when the stream ends, so that all of it can be confirmed.

@@ -10,16 +10,18 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // table is the progress in one streamed outbox.
 type table struct {
-	numbered *progress.Table
-	stored   tracking.StoredRow
-	cursor   progress.Cursor
+	numbered *cursor.Table
+	stored   progress.StoredRow
+	cursor   cursor.Cursor
 	state    progress.State
 
 	found *progress.Row // as the session found it; nil after the first visit
@@ -29,10 +31,10 @@ type table struct {
 	mixed bool          // it was below the highest position then
 
 	dirty   bool
-	unsaved progress.Ranges // acknowledged since the last write
-	doubt   string          // to be stored; only an operator clears it
-	warning error           // a doubt that lasts as long as its cause
-	failure error           // of the last visit
+	unsaved cursor.Ranges // acknowledged since the last write
+	doubt   string        // to be stored; only an operator clears it
+	warning error         // a doubt that lasts as long as its cause
+	failure error         // of the last visit
 	retryAt time.Time
 
 	// Signs of a change, which make a visit due.
@@ -46,8 +48,8 @@ type table struct {
 	probe
 }
 
-func newTable(row *progress.Row, numbered *progress.Table, established bool, now pglogrepl.LSN) *table {
-	t := &table{numbered: numbered, stored: tracking.NewStoredRow(row), found: row, due: true}
+func newTable(row *progress.Row, numbered *cursor.Table, established bool, now pglogrepl.LSN) *table {
+	t := &table{numbered: numbered, stored: progress.NewStoredRow(row), found: row, due: true}
 	t.state.Durable, t.state.Snapshotted = row.State.Durable, row.State.Snapshotted
 	t.state.Bypassed = false
 	if row.State.Origin.System != numbered.Origin.System {
@@ -56,10 +58,10 @@ func newTable(row *progress.Row, numbered *progress.Table, established bool, now
 	if row.Fresh {
 		t.state.FirstLSN = now
 	}
-	if !hasCheckpoint(row) {
+	if !row.HasCheckpoint() {
 		t.since = now
 	}
-	t.based = hasCheckpoint(row) || row.Fresh && established
+	t.based = row.HasCheckpoint() || row.Fresh && established
 	if t.based {
 		t.cursor, t.state.Publications, t.state.Activity = row.Clone(), row.State.Publications, row.State.Activity
 		t.dirty = row.Fresh || row.State.AckedAbove == nil || row.State.Origin != numbered.Origin
@@ -73,14 +75,14 @@ func newTable(row *progress.Row, numbered *progress.Table, established bool, now
 // audit makes a visit due, and a search for late rows.
 func (t *table) audit() { t.due, t.sweepDue = true, true }
 
-func (t *table) record() tracking.Record {
-	return tracking.Record{Cursor: &t.cursor, State: t.state, Begun: true, Complete: true}
+func (t *table) record() progress.Record {
+	return progress.Record{Cursor: &t.cursor, State: t.state, Begun: true, Complete: true}
 }
 
 // visit checks a table's numbering, and adds acknowledged rows to its cursor. b may be nil.
 func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 	if t.redefined {
-		numbered, err := s.cfg.Store().Describe(ctx, s.conn, t.numbered.Origin.Table)
+		numbered, err := cursor.Describe(ctx, s.conn, s.cfg.Position, t.numbered.Origin.Table)
 		if err != nil {
 			return err
 		}
@@ -99,7 +101,7 @@ func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 		return err
 	}
 	// A streamed transaction may still be invisible, and so above the snapshot's xmax.
-	t.state.Origin, t.state.Verified = t.numbered.Origin, progress.Horizon{Oldest: seen.Now.Oldest, Next: max(seen.Now.Next, t.state.Verified.Next)}
+	t.state.Origin, t.state.Verified = t.numbered.Origin, cursor.Horizon{Oldest: seen.Now.Oldest, Next: max(seen.Now.Next, t.state.Verified.Next)}
 	if b != nil {
 		if err := s.conn.QueryRow(ctx, `SELECT pg_current_xact_id()::text::int8`).Scan(&t.state.Verified.Next); err != nil {
 			return fmt.Errorf("read the current transaction id: %w", err)
@@ -113,25 +115,25 @@ func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 }
 
 // checkNumbering observes the table, and adapts the cursor if its positions are being reused.
-func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *progress.Observation, err error) {
-	var reset *progress.Reset
+func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *cursor.Observation, err error) {
+	var reset *cursor.Reset
 	switch {
 	case t.found == nil:
-		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, progress.Shallow); err == nil {
+		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, cursor.Shallow); err == nil {
 			reset, err = t.numbered.Check(ctx, s.conn, &t.cursor, t.state.Verified, seen)
 		}
 	case t.based:
-		seen, reset, err = t.numbered.CheckRow(ctx, s.conn, t.found)
+		seen, reset, err = t.found.Check(ctx, s.conn, t.numbered)
 		if err == nil && t.found.Fresh {
 			err = s.warnAboutOlderRows(ctx, t, t.found.Done)
 		}
 	default:
-		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, progress.Shallow); err == nil {
+		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, cursor.Shallow); err == nil {
 			t.rebase(seen.Last)
 		}
 	}
 	if err == nil && reset != nil && !reset.Harmless {
-		t.state.Renumbered, err = tracking.CurrentLSN(ctx, s.conn)
+		t.state.Renumbered, err = query.CurrentLSN(ctx, s.conn)
 	}
 	if err != nil {
 		return nil, err
@@ -141,7 +143,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *progress.
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
 	case t.mixed: // the stream is unaffected
-		t.warning = tracking.Remedy(fmt.Errorf("%s; raise the sequence above the highest position", reset.Reason), t.numbered.RaiseSQL())
+		t.warning = repair.SQL(fmt.Errorf("%s; raise the sequence above the highest position", reset.Reason), t.numbered.RaiseSQL())
 		t.rebase(seen.Last)
 	case reset != nil:
 		t.rewind(reset.Resume)
@@ -157,7 +159,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *progress.
 
 // rebase discards the cursor. The new one takes every position up to last on trust.
 func (t *table) rebase(last int64) {
-	t.cursor, t.based, t.unsaved = progress.Cursor{Done: last}, false, nil
+	t.cursor, t.based, t.unsaved = cursor.Cursor{Done: last}, false, nil
 	t.probe = probe{trust: &trust{upTo: last}}
 }
 
@@ -217,7 +219,7 @@ func (s *Session) addAcked(ctx context.Context, t *table, b *batch) error {
 	return nil
 }
 
-func (s *Session) warnIfReused(t *table, positions progress.Ranges) {
+func (s *Session) warnIfReused(t *table, positions cursor.Ranges) {
 	for _, r := range positions.Within(1, t.cursor.Done) {
 		for position := r.Lo; position <= r.Hi; position++ {
 			if !t.cursor.Covers(position) {
@@ -234,17 +236,17 @@ func (s *Session) warnIfReused(t *table, positions progress.Ranges) {
 }
 
 // absentAmong returns the positions of a set that have no visible row.
-func (t *table) absentAmong(ctx context.Context, conn *pgx.Conn, positions progress.Ranges) (progress.Ranges, error) {
+func (t *table) absentAmong(ctx context.Context, conn *pgx.Conn, positions cursor.Ranges) (cursor.Ranges, error) {
 	if len(positions) == 0 {
 		return nil, nil
 	}
-	unused, err := t.numbered.Unused(ctx, conn, progress.Range{Lo: positions[0].Lo, Hi: positions.Max()})
+	unused, err := t.numbered.Unused(ctx, conn, cursor.Range{Lo: positions[0].Lo, Hi: positions.Max()})
 	return positions.Intersect(unused), err
 }
 
 // moveAnchor keeps the anchor on the highest covered row. Reuse of a position above it would go unnoticed.
 func (s *Session) moveAnchor(ctx context.Context, t *table) error {
-	above := progress.Range{Lo: t.cursor.Vacated() + 1, Hi: t.cursor.Done}
+	above := cursor.Range{Lo: t.cursor.Vacated() + 1, Hi: t.cursor.Done}
 	if t.cursor.Anchor != nil {
 		above.Lo = t.cursor.Anchor.Position + 1
 	}
@@ -259,22 +261,8 @@ func (s *Session) moveAnchor(ctx context.Context, t *table) error {
 }
 
 // open returns the positions up to last that are neither covered nor skipped.
-func (t *table) open(last int64) progress.Ranges {
+func (t *table) open(last int64) cursor.Ranges {
 	open := slices.Clone(t.cursor.Gaps)
-	open.Add(progress.Range{Lo: t.cursor.Done + 1, Hi: last})
+	open.Add(cursor.Range{Lo: t.cursor.Done + 1, Hi: last})
 	return open
-}
-
-// lowestRow returns the lowest position of a set that has a row, or 0.
-func lowestRow(ctx context.Context, conn *pgx.Conn, t *progress.Table, among progress.Ranges) (position int64, err error) {
-	if len(among) == 0 {
-		return 0, nil
-	}
-	err = conn.QueryRow(ctx, t.SQL(`SELECT coalesce(min(at), 0) FROM unnest($1::text::int8multirange) r,
-		LATERAL (SELECT $position::int8 FROM $outbox WHERE $position >= lower(r) AND $position < upper(r) ORDER BY $position LIMIT 1) found(at)`),
-		string(among.Multirange())).Scan(&position)
-	if err != nil {
-		return 0, fmt.Errorf("look for undelivered rows in %s: %w", t.Name, err)
-	}
-	return position, nil
 }

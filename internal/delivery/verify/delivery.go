@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -120,9 +121,9 @@ func (b *pollingBacklog) delivery(ctx context.Context, conn *pgx.Conn) (delivery
 			state.pending = undelivered
 		}
 	}
-	var fresh bool // the rows from before the setup may still follow in a snapshot
-	err := conn.QueryRow(ctx, "SELECT bool_or(lease_until > now()), bool_or(fresh) FROM "+cfg.Progress.SQL()+" WHERE name = $1", cfg.Name).Scan(&state.running, &fresh)
-	if fresh {
+	running, fresh, err := progress.StoreOf(cfg).LeaseState(ctx, conn)
+	state.running = running
+	if fresh { // the rows from before the setup may still follow in a snapshot
 		state.pending = allPending
 	}
 	return state, err

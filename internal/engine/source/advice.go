@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // completeAdvice extends an error that ends in a statement to advance the slot. With a progress row,
@@ -17,6 +17,6 @@ func (s *stream) completeAdvice(err error) error {
 	case s.settings.Recover:
 		return fmt.Errorf("%w\nSlot recovery then sends that transaction's events from the table. If a row cannot be read there either, delete it", err)
 	default:
-		return fmt.Errorf("%w\n\t%s;", err, continuity.Store{Table: cfg.Progress, Slot: cfg.Slot}.ForgetSQL())
+		return fmt.Errorf("%w\n\t%s;", err, progress.Store{Table: cfg.Progress, Relay: cfg.Slot}.ForgetLimitSQL())
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -77,7 +78,7 @@ func (m *Manager) Open(ctx context.Context) (Source, error) {
 	if err != nil && m.cfg.Mode != polling.Polls && m.stopWatching == nil {
 		m.watch(ctx, m.cfg.Mode) // the slot retains WAL even if the progress table is unreadable
 	}
-	if errors.Is(err, checkpoint.ErrUnreadable) && m.cfg.Mode == polling.Streams && state.Slot == SlotUsable {
+	if errors.Is(err, progress.ErrUnreadable) && m.cfg.Mode == polling.Streams && state.Slot == SlotUsable {
 		return m.openUntracked(ctx, err)
 	}
 	for repeated := false; err == nil; {

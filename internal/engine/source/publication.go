@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -27,12 +28,12 @@ func (s *Settings) requirePublished(ctx context.Context) error {
 	}
 	var polled []uint32
 	var bypassed bool
-	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, `SELECT array_agg(outbox::oid), coalesce(bool_or(state -> 'bypassed' = 'true'), false)
-			FROM `+s.Polling.Progress.SQL()+` WHERE name = $1 AND mode = 'polling'`, s.Polling.Name).Scan(&polled, &bypassed)
+	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		polled, bypassed, err = progress.StoreOf(s.Polling).Polled(ctx, conn)
+		return err
 	})
 	if err != nil {
-		return fmt.Errorf("look up the polled tables: %w", err)
+		return err
 	}
 	err = unpublished(&config, *facts, polled)
 	needsSlot := func(t start.Table) bool { return t.Chosen && t.Published && !slices.Contains(polled, t.OID) }

@@ -9,9 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -41,8 +40,8 @@ func (s *Settings) withConnection(ctx context.Context, query func(context.Contex
 func (s *Settings) Inspect(ctx context.Context) (state State, err error) {
 	state = State{Requested: s.Mode, Recover: s.Recover}
 	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		stored, err := checkpoint.Inspect(ctx, conn, tracking.Config(*s.Polling))
-		if errors.Is(err, checkpoint.ErrUnreadable) {
+		stored, err := progress.StoreOf(s.Polling).Summarize(ctx, conn)
+		if errors.Is(err, progress.ErrUnreadable) {
 			slot, slotErr := querySlot(ctx, conn, s.Replication.Slot)
 			state.Slot = slot.state
 			return cmp.Or(slotErr, err)

@@ -11,8 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/continuity"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -49,7 +48,7 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, state S
 	if m.report.isStandby() { // the decision may be days old
 		now, err := m.cfg.Inspect(ctx)
 		switch {
-		case errors.Is(err, checkpoint.ErrUnreadable) && action == Stream:
+		case errors.Is(err, progress.ErrUnreadable) && action == Stream:
 		case err != nil:
 			return nil, err
 		case Decide(now) != action || now.SlotRecorded != state.SlotRecorded:
@@ -75,18 +74,18 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, state S
 		return s, nil
 	}
 	opened := checkpoint.Stream{Start: s.Position(), Slot: *session.Facts.Slot, Snapshotted: m.memory.Snapshotted, Leaving: action == SwitchToPolling}
-	if continuity.HistoryOf(m.memory.Position) == continuity.HistoryOf(opened.Start) && last.Confirmed <= session.Facts.End {
+	if progress.HistoryOf(m.memory.Position) == progress.HistoryOf(opened.Start) && last.Confirmed <= session.Facts.End {
 		opened.Remembered = last.Confirmed
 		if m.memory.Proven {
 			opened.Previous = m.previous
 		}
 	}
-	progress, err := checkpoint.Open(ctx, tracking.Config(*m.effective.Polling), opened)
+	tracker, err := checkpoint.Open(ctx, *m.effective.Polling, opened)
 	if err != nil {
 		m.report.recoveryStarted(err)
 		return nil, err
 	}
-	s.progress, m.previous = progress, progress
+	s.progress, m.previous = tracker, tracker
 	return s, nil
 }
 

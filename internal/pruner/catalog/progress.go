@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -65,20 +65,14 @@ func InferredUntil(row progress.Row) int64 {
 
 // checkTable reports whether the progress table exists, and fails if it is not readable.
 func (p Progress) checkTable(ctx context.Context, conn *pgx.Conn) (exists bool, err error) {
-	var readable bool
-	err = conn.QueryRow(ctx, `SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
-		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE n.nspname = $1 AND c.relname = $2`, p.Table.Schema, p.Table.Table).Scan(&readable)
-	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return false, nil
-	case err != nil:
-		return false, fmt.Errorf("look up progress table %s: %w", p.Table, err)
-	case !readable:
-		return true, replication.Configuration.Problem("privilege", "permission denied for progress table %s; run:\n%s;",
-			p.Table, install.GrantSQL(install.ProgressPrivileges, p.Table, conn.Config().User))
+	access, err := progress.ReadAccess(ctx, conn, p.Table, "")
+	if err != nil {
+		return false, err
 	}
-	return true, nil
+	if denied := access.Check(progress.ToPrune); denied != nil {
+		return true, replication.Configuration.Problem("privilege", "permission denied for progress table %s: %w", p.Table, denied)
+	}
+	return access.Exists, nil
 }
 
 // CheckPositions fails unless this role can read the table's sequence and all of its rows.
@@ -122,7 +116,7 @@ func (p Progress) Describe(ctx context.Context, conn *pgx.Conn, tables []*Table)
 	for i, t := range tables {
 		oids[i] = t.OID
 	}
-	described, err := progress.Store{Position: p.Column}.DescribeAll(ctx, conn, oids)
+	described, err := cursor.DescribeAll(ctx, conn, p.Column, oids)
 	for _, t := range tables {
 		t.numbered = described[t.OID]
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -45,7 +45,7 @@ type Table struct {
 	granted bool
 	hidden  bool // row-level security without a policy hides every row
 
-	numbered *progress.Table // see Progress.Describe
+	numbered *cursor.Table // see Progress.Describe
 }
 
 // Columns names the columns that ReadTables looks for.

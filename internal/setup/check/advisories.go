@@ -9,10 +9,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -120,7 +121,7 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 			"to detect every late row and reused position across restarts. The migration is safe while relays run", store.Table)
 	}
 	for _, row := range rows {
-		t, err := store.Describe(ctx, conn, row.OID)
+		t, err := cursor.Describe(ctx, conn, store.Position, row.OID)
 		if err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // olderRows counts the rows that the first start of a polling relay would skip.
-func (n *notes) olderRows(ctx context.Context, conn *pgx.Conn, t *progress.Table, row *progress.Row) error {
+func (n *notes) olderRows(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *progress.Row) error {
 	if !row.Fresh || n.state.Recorded != polling.Polls || n.Polling.Before {
 		return nil
 	}

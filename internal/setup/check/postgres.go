@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -42,7 +42,7 @@ func (n *notes) postgres(ctx context.Context) {
 		n.replication(ctx)
 	}
 	n.lenient = false
-	if errors.Is(err, checkpoint.ErrUnreadable) && n.Mode == polling.Streams && n.state.Slot == source.SlotUsable {
+	if errors.Is(err, progress.ErrUnreadable) && n.Mode == polling.Streams && n.state.Slot == source.SlotUsable {
 		n.unprotected("progress", err)
 		return
 	}

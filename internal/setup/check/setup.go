@@ -9,10 +9,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
@@ -86,11 +87,10 @@ func (n *notes) withdrawSetup() {
 
 // trackedTables reports what polling risks, and what a position column would cost.
 func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
-	config := tracking.Config(*n.Polling)
 	if n.state.SlotRecorded && !n.Recover && n.Mode == polling.Streams && n.state.Current() == polling.Streams { // otherwise it is checked with the tables
-		n.unprotected("progress", config.CheckWritable(ctx, conn))
+		n.unprotected("progress", progress.StoreOf(n.Polling).CheckWritable(ctx, conn))
 	}
-	tables, err := config.Find(ctx, conn)
+	tables, err := survey.Find(ctx, conn, n.Polling)
 	if err != nil {
 		return err
 	}
@@ -105,9 +105,9 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // newColumn puts a warning before the first repair that would add a position column.
-func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*tracking.Table) error {
+func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*survey.Table) error {
 	at := slices.IndexFunc(n.found, runsSetup)
-	lacking := slices.IndexFunc(tables, func(t *tracking.Table) bool { return t.Column == "" && !t.Partition })
+	lacking := slices.IndexFunc(tables, func(t *survey.Table) bool { return t.Column == "" && !t.Partition })
 	if at < 0 || lacking < 0 {
 		return nil
 	}

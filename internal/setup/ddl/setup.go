@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/progress"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/tracking"
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -32,14 +34,16 @@ type Setup struct {
 	// Implicit means that Tables is a default. The script then fails rather than create it beside another outbox.
 	Implicit bool
 
-	Existing []*tracking.Table // set by Inspect
+	Existing []*survey.Table // set by Inspect
 }
 
 // Inspect reads the catalog, so that SQL uses the tables that the relay would select: with their
 // actual spelling, partitioning and indexes, and also where Tables holds patterns. It changes nothing.
-func (s *Setup) Inspect(ctx context.Context, cfg tracking.Config) error {
-	found, err := pgsession.Query(ctx, cfg.Dial, pgsession.DefaultTimeout, cfg.Find)
-	s.Existing = slices.DeleteFunc(found, func(t *tracking.Table) bool { return t.Partition })
+func (s *Setup) Inspect(ctx context.Context, cfg progress.Config) error {
+	found, err := pgsession.Query(ctx, cfg.Dial, pgsession.DefaultTimeout, func(ctx context.Context, conn *pgx.Conn) ([]*survey.Table, error) {
+		return survey.Find(ctx, conn, &cfg)
+	})
+	s.Existing = slices.DeleteFunc(found, func(t *survey.Table) bool { return t.Partition })
 	return err
 }
 
@@ -50,7 +54,7 @@ func (s *Setup) SQL() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("table.include.list: %w", err)
 	}
-	statements := []string{strings.Replace(strings.TrimSpace(progressSQL), "$progress", s.Progress.SQL(), 1), s.upgradeProgress()}
+	statements := []string{progress.CreateSQL(s.Progress), s.upgradeProgress()}
 	if len(tables) == 0 {
 		return statements, nil
 	}
@@ -94,16 +98,16 @@ func (s *Setup) SQL() ([]string, error) {
 // upgradeProgress locks the progress table only if it lacks a column.
 func (s *Setup) upgradeProgress() string {
 	return "-- Add the columns that a progress table of an earlier release lacks.\n" + do(fmt.Sprintf(`BEGIN
-    IF (SELECT count(*) FROM pg_attribute WHERE attrelid = %s::regclass AND attname = ANY ('{%s}')) < %d THEN
+    IF NOT %s THEN
         SET LOCAL lock_timeout = '%s';
         %s;
     END IF;
-END`, replication.Literal(s.Progress.SQL()), strings.Join(LaterProgressColumns, ","), len(LaterProgressColumns), repair.LockTimeout, progress.MigrationSQL(s.Progress)))
+END`, progress.MigratedSQL(s.Progress), repair.LockTimeout, progress.MigrationSQL(s.Progress)))
 }
 
 // tables returns what Inspect found, and the other tables that Tables names.
-func (s *Setup) tables() ([]*tracking.Table, error) {
-	var tables []*tracking.Table
+func (s *Setup) tables() ([]*survey.Table, error) {
+	var tables []*survey.Table
 	known := make(map[string]bool)
 	for _, t := range s.Existing {
 		tables, known[strings.ToLower(t.String())] = append(tables, t), true
@@ -117,11 +121,11 @@ func (s *Setup) tables() ([]*tracking.Table, error) {
 			continue
 		}
 		known[strings.ToLower(name.String())] = true
-		tables = append(tables, &tracking.Table{
+		tables = append(tables, &survey.Table{
 			Schema:      name.Schema,
 			Name:        name.Table,
 			Partitioned: s.Partitioned,
-			Indexed:     s.Position != tracking.DefaultPosition, // probably a key; index.sql makes sure
+			Indexed:     s.Position != progress.DefaultPosition, // probably a key; index.sql makes sure
 		})
 	}
 	return tables, nil

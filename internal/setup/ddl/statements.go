@@ -2,16 +2,13 @@ package ddl
 
 import (
 	"cmp"
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
-
-//go:embed progress.sql
-var progressSQL string
 
 // LaterProgressColumns are missing from a progress table that an earlier release created.
 var LaterProgressColumns = []string{"start_position", "checkpoint_at", "slot_seen", "doubt", "state", "skipped"}
@@ -19,15 +16,14 @@ var LaterProgressColumns = []string{"start_position", "checkpoint_at", "slot_see
 // CreateProgress returns the statement that creates the progress table, without its comments.
 func (s *Setup) CreateProgress() string {
 	var lines []string
-	for line := range strings.Lines(progressSQL) {
+	for line := range strings.Lines(progress.CreateSQL(s.Progress)) {
 		code, _, _ := strings.Cut(line, "--")
 		if words := strings.Fields(code); len(words) > 0 {
 			lines = append(lines, strings.Join(words, " "))
 		}
 	}
 	last := len(lines) - 1
-	sql := lines[0] + "\n    " + wrap(lines[1:last], " ", "    ") + "\n" + strings.TrimSuffix(lines[last], ";")
-	return strings.Replace(sql, "$progress", s.Progress.SQL(), 1)
+	return lines[0] + "\n    " + wrap(lines[1:last], " ", "    ") + "\n" + strings.TrimSuffix(lines[last], ";")
 }
 
 // Layout names the columns of a new outbox. An empty name is the default.
@@ -94,7 +90,7 @@ func (s *Setup) InsertFirstRow(name replication.Name) string {
 }
 
 // SlotRowName names the row that records the slot of a relay whose tables have no position.
-func (s *Setup) SlotRowName() string { return s.Name + ":slot" }
+func (s *Setup) SlotRowName() string { return progress.SlotRowName(s.Name) }
 
 // InsertSlotRow returns the statement that adds that row. first allows the relay to create the slot once.
 func (s *Setup) InsertSlotRow(first bool) string {

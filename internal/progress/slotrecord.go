@@ -1,0 +1,117 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// PostgreSQL gives a slot no identity. But the relay stores a limit before it confirms up to it,
+// so a slot beyond the limit was recreated, advanced or read by another program.
+//
+// The limit is the highest slot_seen among the relay's rows. It counts only while their owner
+// ends in the server's history. Older releases confirm without a limit, and overwrite the owner.
+
+// History identifies a server's WAL.
+type History struct {
+	SystemID string
+	Timeline int32
+}
+
+// HistoryOf returns the history that a position belongs to.
+func HistoryOf(p replication.Position) History { return History{p.SystemID, p.Timeline} }
+
+const historyMarker = " streaming from "
+
+// StreamOwner returns the owner of the rows of a relay that keeps a limit.
+func StreamOwner(process string, h History) string {
+	return fmt.Sprintf("%s%s%s %d", process, historyMarker, h.SystemID, h.Timeline)
+}
+
+// KeepsLimit reports whether a row's owner was made by StreamOwner.
+func KeepsLimit(owner string) bool { return strings.Contains(owner, historyMarker) }
+
+func parseHistory(owner string) (h History) {
+	if _, text, found := strings.Cut(owner, historyMarker); found {
+		fmt.Sscan(text, &h.SystemID, &h.Timeline) //nolint:errcheck // the zero value means unknown
+	}
+	return h
+}
+
+// SlotRecord is what the progress table says about a slot. The zero value says nothing.
+type SlotRecord struct {
+	// Writable reports that there is a row, and that this connection can update it.
+	Writable bool
+	// FirstStart reports that the setup created the row before there was any slot.
+	FirstStart bool
+	// SnapshotUnfinished reports that a snapshot has begun and is not acknowledged.
+	SnapshotUnfinished bool
+	// Checkpointed reports that slot recovery has a position to start from.
+	Checkpointed bool
+	// Limit is the position beyond which no relay has confirmed the slot, or 0 if that is unknown.
+	Limit pglogrepl.LSN
+
+	history History
+	// replayEnd is where this server stopped replaying WAL, if a relay was running at that point.
+	replayEnd pglogrepl.LSN
+}
+
+// Beyond reports whether a slot that is confirmed to a position is beyond the limit.
+func (r SlotRecord) Beyond(confirmed pglogrepl.LSN) bool { return r.Limit != 0 && confirmed > r.Limit }
+
+// Exceeded reports whether a slot that is confirmed to a position has skipped WAL that no relay read.
+func (r SlotRecord) Exceeded(confirmed pglogrepl.LSN, now History) bool {
+	switch {
+	case r.Limit == 0:
+		return false
+	case r.history.SystemID != "" && r.history.SystemID != now.SystemID:
+		return true
+	case r.history.Timeline != now.Timeline && confirmed <= r.replayEnd:
+		// A slot reaches a standby separately from the WAL, so it can be ahead of the last
+		// limit that was replicated before the promotion.
+		return false
+	}
+	return confirmed > r.Limit
+}
+
+// slotRowsSQL selects the rows that hold the record.
+func (s Store) slotRowsSQL() string {
+	return "name IN (" + replication.Literal(s.Relay) + ", " + replication.Literal(SlotRowName(s.Relay)) + ") AND mode = 'replication'"
+}
+
+// runningWithin is how recently a relay must have written its limit to count as running.
+const runningWithin = 30 * time.Second
+
+// LoadSlotRecord reads the record. To compare it with a slot, read the slot first.
+func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord, err error) {
+	access, err := ReadAccess(ctx, conn, s.Table, "")
+	if err != nil || !access.Migrated || access.Check(ToRead) != nil {
+		return SlotRecord{}, err
+	}
+	var owner string
+	// A row without an owner may come from polling, which had created the slot by filter_until.
+	err = briefly.Run(ctx, conn, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
+				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
+				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
+				coalesce(max(owner), ''),
+				coalesce(CASE WHEN max(lease_until) + $3::interval > pg_last_xact_replay_timestamp() THEN pg_last_wal_replay_lsn() END, '0/0')::text
+			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker, runningWithin).
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &owner, &r.replayEnd)
+	})
+	if err != nil {
+		return SlotRecord{}, fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	r.Writable, r.history = r.Writable && !access.standby && access.Check(ToWrite) == nil, parseHistory(owner)
+	return r, nil
+}
+
+// briefly does not wait behind DDL on the progress table.
+var briefly = pgsession.Tx{LockTimeout: 2 * time.Second}

@@ -1,0 +1,97 @@
+package progress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Raised is the result of RaiseLimit.
+type Raised struct {
+	Limit pglogrepl.LSN
+	// Barrier is a WAL position after every earlier commit. The commit of RaiseLimit's transaction
+	// makes a stream pass it, even on an idle server.
+	Barrier pglogrepl.LSN
+}
+
+// On an idle server, the limit includes this write's own WAL. Otherwise each write would
+// require the next. What is left of the margin is too small for an event and a new slot.
+const limitSQL = `greatest(slot_seen, $2::text::pg_lsn, CASE WHEN pg_current_wal_insert_lsn() <= $2::text::pg_lsn + 40
+	THEN $2::text::pg_lsn + (pg_column_size(p.*) + 192) END)`
+
+// RaiseLimit stores a limit of at least acked in one of the owner's rows. The slot may be confirmed up to
+// it once the caller's transaction has committed. It returns ErrLeaseLost if the owner has no row.
+func (s Store) RaiseLimit(ctx context.Context, conn *pgx.Conn, acked pglogrepl.LSN) (r Raised, err error) {
+	table := s.Table.SQL()
+	err = conn.QueryRow(ctx, `UPDATE `+table+` p SET slot_seen = `+limitSQL+`, lease_until = clock_timestamp()
+		WHERE owner = $1 AND (name, outbox) = (SELECT name, outbox FROM `+table+` WHERE `+s.slotRowsSQL()+` AND owner = $1 ORDER BY name DESC, outbox LIMIT 1)
+		RETURNING slot_seen::text, pg_current_wal_insert_lsn()::text`, s.Owner, acked.String()).Scan(&r.Limit, &r.Barrier)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return r, ErrLeaseLost
+	}
+	if err != nil {
+		return r, fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return r, nil
+}
+
+// Stopped records that the owner will not raise the limit again, so that no failover excuses a slot beyond it.
+func (s Store) Stopped(ctx context.Context, conn *pgx.Conn) error {
+	if _, err := conn.Exec(ctx, `UPDATE `+s.Table.SQL()+` SET lease_until = '-infinity' WHERE `+s.slotRowsSQL()+` AND owner = $1`, s.Owner); err != nil {
+		return fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return nil
+}
+
+// ForgetLimitSQL makes the next start accept the slot at whatever position it has.
+func (s Store) ForgetLimitSQL() string {
+	return `UPDATE ` + s.Table.SQL() + ` SET slot_seen = NULL, filter_until = NULL WHERE ` + s.slotRowsSQL()
+}
+
+// ForgetLimit executes ForgetLimitSQL.
+func (s Store) ForgetLimit(ctx context.Context, conn *pgx.Conn) error {
+	return s.exec(ctx, conn, s.ForgetLimitSQL())
+}
+
+// AcceptSlot replaces the limit with the position of a slot that no relay has read yet.
+func (s Store) AcceptSlot(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN, h History) error {
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET slot_seen = `+replication.Literal(at.String())+`, filter_until = NULL,
+		owner = `+replication.Literal(StreamOwner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.slotRowsSQL())
+}
+
+// BeginSnapshot sets SlotRecord.SnapshotUnfinished.
+func (s Store) BeginSnapshot(ctx context.Context, conn *pgx.Conn) error {
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = coalesce(state, '{}') || '{"snapshot_unfinished": true}' WHERE `+s.slotRowsSQL())
+}
+
+// EndSnapshotSQL clears SlotRecord.SnapshotUnfinished.
+func (s Store) EndSnapshotSQL() string {
+	return `UPDATE ` + s.Table.SQL() + ` SET state = state - 'snapshot_unfinished' WHERE ` + s.slotRowsSQL()
+}
+
+// EndSnapshot executes EndSnapshotSQL.
+func (s Store) EndSnapshot(ctx context.Context, conn *pgx.Conn) error {
+	return s.exec(ctx, conn, s.EndSnapshotSQL())
+}
+
+func (s Store) exec(ctx context.Context, conn *pgx.Conn, sql string) error {
+	if err := briefly.Exec(ctx, conn, sql); err != nil {
+		return fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return nil
+}
+
+// Touch is RaiseLimit for a table that has no column for a limit: a barrier still needs a commit.
+func (s Store) Touch(ctx context.Context, conn *pgx.Conn) (barrier pglogrepl.LSN, _ error) {
+	_, err := conn.Exec(ctx, s.fill(`UPDATE $progress SET lease_until = clock_timestamp() WHERE name = $1 AND owner = $2`), s.Relay, s.Owner)
+	if err != nil {
+		return 0, fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return query.CurrentLSN(ctx, conn)
+}

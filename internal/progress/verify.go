@@ -1,0 +1,88 @@
+package progress
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Verify returns why the relay's progress in a table cannot be trusted, or "" if it can.
+func (s Store) Verify(ctx context.Context, conn *pgx.Conn, oid uint32) (reason string, err error) {
+	return s.VerifyDescribed(ctx, conn, oid, nil)
+}
+
+// VerifyDescribed is Verify with an earlier description of the table, which it uses unless it is nil or outdated.
+func (s Store) VerifyDescribed(ctx context.Context, conn *pgx.Conn, oid uint32, t *cursor.Table) (reason string, err error) {
+	rows, err := s.Load(ctx, conn)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(rows, func(r Row) bool { return r.OID == oid })
+	if i < 0 {
+		return fmt.Sprintf("%s has no row for this table and relay %s", s.Table, s.Relay), nil
+	}
+	if rows[i].Halted != "" {
+		return rows[i].Halted, nil
+	}
+	earlier := t != nil
+	if !earlier {
+		if t, err = cursor.Describe(ctx, conn, s.Position, oid); err != nil {
+			return "", err
+		}
+	}
+	seen, reset, err := rows[i].Check(ctx, conn, t)
+	if err == nil && earlier && seen.Definition != t.Definition {
+		return s.Verify(ctx, conn, oid)
+	}
+	if reset == nil {
+		return "", err
+	}
+	return reset.Reason, nil
+}
+
+// Check observes a table and compares it with the row. The Reset is nil if they fit.
+func (row *Row) Check(ctx context.Context, conn *pgx.Conn, t *cursor.Table) (*cursor.Observation, *cursor.Reset, error) {
+	o, err := t.Observe(ctx, conn, &row.Cursor, cursor.Deep)
+	if err != nil {
+		return nil, nil, err
+	}
+	verified := row.State.Verified
+	if row.State.Origin != t.Origin || verified.Next > o.Now.Next {
+		// Delivered rows were committed before the progress row recorded them.
+		verified = o.After(row.XID)
+	}
+	reset, err := t.Check(ctx, conn, &row.Cursor, verified, o)
+	if err == nil && reset == nil && row.State.Origin == t.Origin {
+		reset, err = t.CheckHead(ctx, conn, row.State.Head, row.Done)
+	}
+	return o, reset, err
+}
+
+// Repair returns the statement that resolves a Mixed reset. It moves the sequence past every
+// row, and rewinds the progress to the first row that may be undelivered. It computes both
+// under a lock, so it stays correct while the application writes.
+func (s Store) Repair(t *cursor.Table, row *Row) string {
+	var verified cursor.Horizon
+	if row.State.Origin == t.Origin {
+		verified = cmp.Or(row.State.Head.Seen, row.State.Verified)
+	}
+	clearState := ""
+	if row.Migrated {
+		clearState = `, doubt = NULL, state = jsonb_strip_nulls(jsonb_build_object('repaired', true, ` +
+			`'recover', state -> 'recover', 'acked_above', state -> 'acked_above', 'renumbered', state -> 'renumbered', ` +
+			`'first_oid', state -> 'first_oid', 'first_lsn', state -> 'first_lsn'))`
+	}
+	return t.SQL(cursor.LockWritersSQL+
+		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, done, 1)) FROM $progress WHERE $mine; `+
+		`UPDATE $progress SET done = least(done, (SELECT min($position) - 1 FROM $outbox WHERE $position > 0 AND NOT $old)), `+
+		`owner = NULL, lease_until = '-infinity', version = version + 1`+clearState+` WHERE $mine; END $$`,
+		"$progress", s.Table.SQL(),
+		"$old", verified.OlderSQL(),
+		"$mine", "name = "+replication.Literal(s.Relay)+" AND outbox = "+t.SQL("$table_oid"))
+}
