@@ -40,7 +40,7 @@ func (a answer) inOrder(yield func(*answer) bool) {
 // outcomeOf extracts the result for one partition.
 func (a *answer) outcomeOf(p *partition) outcome {
 	if a.err != nil {
-		return outcome{err: a.err, wasStale: a.closedWhileIdle()}
+		return outcome{err: a.err, wasStale: a.retriesAtOnce()}
 	}
 	if block := a.resp.GetBlock(p.topic.name, p.id); block != nil {
 		return outcome{block: block, version: a.resp.Version}
@@ -51,6 +51,11 @@ func (a *answer) outcomeOf(p *partition) outcome {
 // closedWhileIdle reports whether the request failed because the peer had closed an idle connection.
 func (a *answer) closedWhileIdle() bool { return a.request.node.rested && reasonOf(a.err) == "network" }
 
+// retriesAtOnce reports whether the request's failure says nothing about the broker.
+func (a *answer) retriesAtOnce() bool {
+	return a.request.withdrawn || errors.Is(a.err, errHalted) || a.closedWhileIdle()
+}
+
 // received handles the answer to a broker's oldest request.
 func (s *session) received(a *answer, now time.Time) {
 	n := a.request.node
@@ -60,7 +65,7 @@ func (s *session) received(a *answer, now time.Time) {
 		n.attempts, n.rested = 0, false
 		s.throttle(n, a.resp.ThrottleTime, now)
 	case n.conn == nil: // an earlier request on this connection has already failed
-	case a.closedWhileIdle():
+	case a.retriesAtOnce():
 		s.disconnect(n)
 	default:
 		s.disconnect(n)
@@ -73,6 +78,9 @@ func (s *session) received(a *answer, now time.Time) {
 		if failure := s.recordOutcome(p, a.outcomeOf(p), now); failure != nil {
 			s.settle(p, failure, now)
 		}
+	}
+	if a.err != nil && s.state.RetryingSince.After(a.request.sentAt) {
+		s.state.RetryingSince = a.request.sentAt // a timeout reports an outage that began long before
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -40,6 +41,11 @@ type conn struct {
 	// goroutine may call it, more than once.
 	cut context.CancelFunc
 
+	// abortive makes every close a reset that discards unsent bytes, also the kernel's own when the
+	// process exits or is killed.
+	abortive bool
+	tcp      atomic.Pointer[net.TCPConn] // nil until it is dialed
+
 	versions apiVersions // set by greet
 
 	sender
@@ -53,16 +59,30 @@ func newConn(life context.Context, addr string) *conn {
 	return c
 }
 
+// newAbortiveConn is newConn for requests that must not reach a broker after the connection was closed.
+func newAbortiveConn(life context.Context, addr string) *conn {
+	c := newConn(life, addr)
+	c.abortive = true
+	return c
+}
+
 // Dial is called once, by sarama. It resolves the name anew.
 func (c *conn) Dial(network, addr string) (net.Conn, error) {
 	ctx, end := context.WithTimeout(c.life, dialTimeout)
 	defer end()
-	tcp, err := new(net.Dialer).DialContext(ctx, network, addr)
+	dialed, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
+	tcp := dialed.(*net.TCPConn)
 	context.AfterFunc(c.life, func() { _ = tcp.Close() }) // whoever uses it gets the error
-	socket, err := newSocket(tcp.(*net.TCPConn))
+	if c.abortive {
+		if err := tcp.SetLinger(0); err != nil {
+			return nil, err
+		}
+	}
+	c.tcp.Store(tcp)
+	socket, err := newSocket(tcp)
 	return c.zstd.watch(socket), err
 }
 

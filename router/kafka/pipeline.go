@@ -43,7 +43,7 @@ type outcome struct {
 	block    *sarama.ProduceResponseBlock // nil if err is set
 	version  int16                        // of the response
 	err      error
-	wasStale bool // the peer had closed an idle connection, which is not worth a backoff
+	wasStale bool // the peer had closed an idle connection, or the request was withdrawn; neither is worth a backoff
 }
 
 // mayHaveAppended reports whether the batch could be in the log.

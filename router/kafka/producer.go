@@ -83,7 +83,8 @@ func (p *Producer) Partitions() int { return int(p.partitions.Load()) }
 // acknowledged; then it returns nil. It connects, and retries, for as long as
 // that takes. It returns early with
 //   - context.Cause(ctx) when ctx is done. Nothing is sent from then on; answers to
-//     what is in flight are awaited for Config.AbandonTimeout and reported.
+//     what is in flight are awaited for Config.AbandonTimeout and reported, unless
+//     the request has not reached its broker.
 //   - a *RecordError for a record that can never be accepted, once every record
 //     that src gave before it is acknowledged.
 //   - a *ConfigError for what only a change of configuration can mend.
@@ -190,7 +191,7 @@ type Source interface {
 	// More may be waiting when it returned as many as fit.
 	Take(dst []*Message) []*Message
 	// MaySend reports whether anything may be sent now. If not, what was taken waits too,
-	// until Ready is readable.
+	// until Ready is readable, and connections that still hold unsent bytes are reset.
 	MaySend() bool
 	// Acked is told of messages that the broker has acknowledged, in the order of
 	// their partition. The slice is valid only during the call.

@@ -101,7 +101,7 @@ func (s *session) connOf(n *node, now time.Time) *conn {
 	}
 	n.rested = n.conn != nil && now.Sub(n.conn.lastUsed) >= time.Second
 	if n.conn == nil {
-		n.conn = newConn(context.Background(), n.addr)
+		n.conn = newAbortiveConn(context.Background(), n.addr)
 	}
 	n.conn.lastUsed = now
 	return n.conn
@@ -135,6 +135,7 @@ type request struct {
 	answer  *answer     // kept until all earlier requests to the broker have theirs
 
 	transactionalID *string // nil without transactions
+	withdrawn       bool    // by a fence, so a failure is not the broker's
 }
 
 // part is one partition's batch in a request.

@@ -167,6 +167,7 @@ func (s *session) wake(now time.Time) time.Time {
 	for _, n := range s.nodes {
 		if n.busy() {
 			sooner(n.doubtAt)
+			sooner(now.Add(fenceInterval))
 		}
 		if !n.busy() && now.Before(n.notBefore) && len(n.waiting) > 0 {
 			sooner(n.notBefore)

@@ -36,6 +36,8 @@ type session struct {
 	trouble trouble
 	fatal   error // why the session ends, whatever is left
 
+	fencedAt time.Time // since when the requests in flight are withdrawn
+
 	batchCap int // bytes, of messages
 	doneBuf  []*Message
 	mailBuf  []answer
@@ -80,6 +82,7 @@ func (s *session) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return s.stop(context.Cause(ctx))
 		}
+		s.fenceIfInDoubt(now)
 		if s.txn != nil {
 			s.txn.step(ctx, now)
 		}
@@ -195,12 +198,11 @@ const noLimit = math.MaxInt
 // off, undecided. It returns err, the reason to stop.
 //
 // A relay that lost its slot to another must fall silent at once, or its records
-// would land behind newer ones of the same key: so a request that waits for its
-// connection is not written any more.
+// would land behind newer ones of the same key: see withdraw.
 func (s *session) stop(err error) error {
-	for _, n := range s.nodes {
-		n.halt()
-	}
+	s.withdraw(time.Now())
+	fence := time.NewTicker(fenceInterval)
+	defer fence.Stop()
 	timer := time.NewTimer(s.cfg.AbandonTimeout)
 	defer timer.Stop()
 	for s.busy() {
@@ -211,6 +213,8 @@ func (s *session) stop(err error) error {
 					s.receivedLate(due)
 				}
 			}
+		case now := <-fence.C:
+			s.withdraw(now)
 		case <-timer.C:
 			s.abandon()
 		}

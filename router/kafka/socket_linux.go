@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // socket reads and writes without telling the runtime, which it need not, because these calls never block. Told of a
@@ -59,4 +61,17 @@ func (s *socket) call(name string, trap uintptr, whenReady func(func(fd uintptr)
 		err = os.NewSyscallError(name, errno)
 	}
 	return 0, &net.OpError{Op: name, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
+}
+
+// sendQueueEmpty reports whether the peer has acknowledged every byte. In doubt it returns false.
+func sendQueueEmpty(conn *net.TCPConn) (empty bool) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return false
+	}
+	err = raw.Control(func(fd uintptr) {
+		queued, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+		empty = err == nil && queued == 0
+	})
+	return err == nil && empty
 }

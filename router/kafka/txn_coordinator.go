@@ -60,7 +60,7 @@ func (c *coordinator) connect(ctx context.Context) error {
 		return nil
 	}
 	c.close()
-	c.conn = newConn(ctx, c.addr)
+	c.conn = newAbortiveConn(ctx, c.addr)
 	return c.conn.open(c.cfg, c.cfg.controlTimeout())
 }
 
@@ -91,6 +91,7 @@ func (t *transactor) request(ctx context.Context, name string, request roundTrip
 		c.responses <- func(now time.Time) {
 			if err != nil {
 				s.obs.Failure(reasonOf(err))
+				t.noteUnreachable(err)
 				t.abandon(fmt.Errorf("%s: %w", name, err))
 				return
 			}
@@ -101,4 +102,11 @@ func (t *transactor) request(ctx context.Context, name string, request roundTrip
 		}
 		s.mail.signal()
 	})
+}
+
+// noteUnreachable keeps the Status disconnected, also in the next session, until the coordinator responds.
+func (t *transactor) noteUnreachable(err error) {
+	if reason := reasonOf(err); reason == "network" || reason == "timeout" {
+		t.session.state.Connected, t.session.state.LastError = false, err.Error()
+	}
 }

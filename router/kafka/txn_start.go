@@ -187,6 +187,7 @@ func (t *transactor) fence(ctx context.Context) error {
 	})
 	switch {
 	case err != nil:
+		t.noteUnreachable(err)
 		return fmt.Errorf("InitProducerId: %w", err)
 	case code != sarama.ErrNoError:
 		t.session.control.close() // this broker may be cut off, and keep naming the wrong coordinator
