@@ -24,7 +24,7 @@ func (s *Settings) Build(reg *prometheus.Registry, log zerolog.Logger, tracer *o
 	if config.Producer, err = kafka.New(s.Kafka, log, metrics); err != nil {
 		return nil, nil, err
 	}
-	config.Tracer = tracer
+	config.Tracer, config.Cluster = tracer, kafka.NewReader(s.Kafka)
 	logImport(log, s.Imported())
 	built := relay.New(config)
 	health.RegisterGauges(reg, config.Replication.Slot, built.Status)

@@ -5,6 +5,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -14,6 +15,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
@@ -24,6 +27,7 @@ type Config struct {
 	pipeline.Options
 
 	Producer        *kafka.Producer
+	Cluster         *kafkaread.Reader // probes the Producer's brokers; if nil, they count as reachable
 	Transactions    kafka.Transactions
 	Registry        *registry.Registry // nil without a schema registry
 	Limits          queue.Limits
@@ -48,6 +52,9 @@ type Relay struct {
 	monitor  *health.Monitor
 	history  *history
 	standby  *standbyWatch
+
+	candidacy *candidacy
+	current   atomic.Pointer[session] // nil between sessions
 }
 
 // New returns a Relay. It does not connect.
@@ -60,21 +67,29 @@ func New(cfg Config) *Relay {
 	monitor := health.NewMonitor(cfg.Metrics, cfg.Limits, cfg.ReadyMaxAge)
 	history := newHistory(monitor, cfg.Mode, cfg.Log)
 	standby := newStandbyWatch()
-	return &Relay{
-		standby: standby,
-		cfg:     cfg,
-		catalog: catalog,
-		monitor: monitor,
-		history: history,
+	candidacy := &candidacy{log: cfg.Log}
+	r := &Relay{
+		candidacy: candidacy,
+		standby:   standby,
+		cfg:       cfg,
+		catalog:   catalog,
+		monitor:   monitor,
+		history:   history,
 		sources: source.NewManager(source.Config{
 			Settings: cfg.Settings,
 			Observer: cfg.Metrics,
 			OnTables: catalog.Update,
 			OnStandby: func(pid int32, name string) {
+				if pid == 0 && name == "" {
+					name = "no relay" // the lease is free, or its row is locked
+				} else {
+					candidacy.waiting(time.Now())
+				}
 				history.standby(pid, name)
 				standby.wake()
 			},
-			Log: cfg.Log,
+			MayLead: candidacy.mayLead,
+			Log:     cfg.Log,
 		}),
 		pipeline: pipeline.New(pipeline.Config{
 			Options:  cfg.Options,
@@ -85,6 +100,8 @@ func New(cfg Config) *Relay {
 			Log:      cfg.Log,
 		}, catalog),
 	}
+	candidacy.probe = r.probeKafka
+	return r
 }
 
 // Run relays events until ctx is done, and then shuts down gracefully. It returns nil
@@ -94,6 +111,7 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	defer r.sources.Close()
 	defer r.cfg.Registry.CloseIdleConnections()
 	defer r.watchKafkaWhileStandby(ctx)()
+	defer r.startHandover(ctx)()
 	if err := r.checkRegistryAuth(ctx); err != nil {
 		return err
 	}
@@ -118,11 +136,15 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 func (r *Relay) runNextSession(ctx context.Context) error {
 	r.monitor.Enter(health.PhaseConnecting)
 	src, err := r.sources.Open(ctx)
+	r.candidacy.attemptEnded(err == nil)
 	if err != nil {
 		return err
 	}
 	result, err := r.runSession(ctx, src)
 	r.history.sessionEnded(src.Info().Kind, result, err)
+	if err != nil && replication.Reason(err) == reasonHandover {
+		r.candidacy.handedOver()
+	}
 	if r.cfg.DropSlotOnStop && err == nil && ctx.Err() != nil && src.Info().Kind == source.KindStream {
 		r.dropSlot(ctx)
 	}

@@ -3,10 +3,11 @@ package relay
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
@@ -29,6 +30,10 @@ type session struct {
 	writer  *queue.Writer
 	handler *pipeline.Handler
 	abort   context.CancelCauseFunc // ends the reader and the producer without draining
+
+	produced chan struct{} // closed when the producer has returned
+	stopped  sync.Once
+	yielding atomic.Pointer[error] // why the session must give way to a standby
 }
 
 // sessionResult counts the events that a session has read.
@@ -44,6 +49,8 @@ func (r *Relay) runSession(stop context.Context, src source.Source) (sessionResu
 	ctx, abort := context.WithCancelCause(context.WithoutCancel(stop))
 	defer abort(nil)
 	s := r.newSession(ctx, stop, src, abort)
+	r.current.Store(s)
+	defer r.current.Store(nil)
 	r.monitor.SetQueue(s.queue)
 	defer r.monitor.SetQueue(nil)
 	if src.Info().Kind == source.KindSnapshot {
@@ -79,10 +86,13 @@ func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort c
 			r.cfg.Tracer.Acked(done, now)
 		},
 	})
-	handler := r.pipeline.NewHandler(pipeline.Feed{
-		Origin:        origin,
-		Describe:      func(rel *schema.Relation) error { return src.Describe(ctx, rel) },
-		Wait:          func(ready <-chan struct{}, h replication.Handler) error { return src.Wait(ctx, ready, h) },
+	s := &session{cfg: &r.cfg, source: src, origin: origin, queue: q, writer: writer, abort: abort, produced: make(chan struct{})}
+	s.handler = r.pipeline.NewHandler(pipeline.Feed{
+		Origin:   origin,
+		Describe: func(rel *schema.Relation) error { return src.Describe(ctx, rel) },
+		Wait: func(ready <-chan struct{}, h replication.Handler) error {
+			return src.Wait(ctx, ready, yieldingHandler{h, s})
+		},
 		Parent:        r.parentLookup(ctx, info),
 		Delivered:     src.Delivered,
 		NoPositions:   info.Kind == source.KindStream && !info.Recovers,
@@ -96,25 +106,43 @@ func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort c
 			}
 		},
 	}, writer)
-	return &session{cfg: &r.cfg, source: src, origin: origin, queue: q, writer: writer, handler: handler, abort: abort}
+	return s
 }
 
 // run reads on this goroutine and produces on another. A failure of either ends both.
 func (s *session) run(ctx, stop context.Context) error {
 	defer s.source.Close()
-	var producer errgroup.Group
-	producer.Go(func() error { return s.produce(ctx) })
+	var producerErr error
+	go func() {
+		defer close(s.produced)
+		producerErr = s.produce(ctx)
+	}()
 
 	err := s.read(ctx, stop)
-	s.abort(err)
+	s.stopSending(err)
 	if errors.Is(err, errProducerFailed) {
-		err = producerError(s.origin, producer.Wait())
+		<-s.produced
 		s.salvage(ctx, false)
-		return err
+		return producerError(s.origin, producerErr)
 	}
 	s.source.Close() // a server that is shutting down must not wait for the brokers' last responses
-	producer.Wait()  //nolint:errcheck // the reader ended first, so its error is the cause
+	<-s.produced     // the reader ended first, so its error is the cause
 	return err
+}
+
+// fenceTimeout is ample for a producer that was stopped to reset the connections that hold unsent records.
+const fenceTimeout = 500 * time.Millisecond
+
+// stopSending must precede the release of the slot or lease. Afterwards no record leaves this host,
+// though the producer may still be waiting for responses.
+func (s *session) stopSending(cause error) {
+	s.stopped.Do(func() {
+		s.abort(cause)
+		select {
+		case <-s.produced:
+		case <-time.After(fenceTimeout):
+		}
+	})
 }
 
 func (s *session) produce(ctx context.Context) error {
@@ -133,14 +161,15 @@ func (s *session) produce(ctx context.Context) error {
 
 // read runs the source, waits for the acknowledgements and confirms them.
 func (s *session) read(ctx, stop context.Context) error {
-	err := s.source.Run(ctx, stop, source.Consumer{Handler: s.handler, Delivery: s.queue, Abort: s.abort, Started: s.logStart})
+	err := s.source.Run(ctx, stop, source.Consumer{Handler: yieldingHandler{s.handler, s}, Delivery: s.queue, Abort: s.abort, Started: s.logStart})
 	if err == nil {
 		err = s.drain(ctx)
 	}
 	switch fatal := pipeline.IsFatal(err); {
 	case err == nil:
 		return s.source.Finish(context.WithoutCancel(ctx))
-	case errors.Is(err, errShutdownTimeout):
+	case errors.Is(err, errShutdownTimeout), replication.Reason(err) == reasonHandover:
+		s.stopSending(err)
 		s.salvage(ctx, false)
 	case fatal || replication.ClassOf(err) == replication.Human:
 		// Earlier events must not stay in a slot that an operator may have to drop.
@@ -148,6 +177,7 @@ func (s *session) read(ctx, stop context.Context) error {
 		if err := s.drain(ctx); err != nil {
 			s.cfg.Log.Debug().Err(err).Msg("some events before the failure were not acknowledged")
 		}
+		s.stopSending(err)
 		s.salvage(ctx, !fatal)
 	}
 	return err
@@ -164,7 +194,7 @@ func (s *session) startShutdownTimer() *time.Timer {
 // drain closes the queue and waits until everything in it is acknowledged.
 func (s *session) drain(ctx context.Context) error {
 	s.writer.Close()
-	return s.source.Wait(ctx, s.queue.Drained(), s.handler)
+	return s.source.Wait(ctx, s.queue.Drained(), yieldingHandler{s.handler, s})
 }
 
 // salvage confirms what a failed session has delivered. If that fails too, the only

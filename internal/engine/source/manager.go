@@ -35,6 +35,9 @@ type Config struct {
 
 	// OnStandby is called from Open while another relay holds the slot or, with pid 0, the lease.
 	OnStandby func(pid int32, name string)
+	// MayLead is called from Open before it tries to acquire the slot or lease, and again for as
+	// long as it returns false. It may be nil.
+	MayLead func(ctx context.Context) bool
 }
 
 // Manager opens one Source after another, and monitors the database meanwhile. Only

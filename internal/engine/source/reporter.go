@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -22,6 +23,7 @@ type reporter struct {
 	log          zerolog.Logger
 	observer     Observer
 	onStandby    func(pid int32, name string)
+	mayLead      func(context.Context) bool
 	board        *board
 	snapshotMode start.SnapshotMode
 	application  string
@@ -31,6 +33,7 @@ type reporter struct {
 
 	leader       *start.Holder // nil unless this relay is a standby; used only by Open
 	standbySince time.Time
+	slotWasHeld  bool // at the latest look
 }
 
 var (
@@ -44,6 +47,7 @@ func newReporter(cfg Config, board *board) *reporter {
 		log:          log,
 		observer:     cfg.Observer,
 		onStandby:    cfg.OnStandby,
+		mayLead:      cfg.MayLead,
 		snapshotMode: cfg.Replication.Snapshot,
 		application:  cfg.Replication.ApplicationName,
 		board:        board,
@@ -62,6 +66,16 @@ func (r *reporter) standBy(leader start.Holder) (changed bool) {
 	changed = r.leader == nil || *r.leader != leader
 	r.leader = &leader
 	return changed
+}
+
+// MayLead is the gate of packages start and polling. A slot that has just become free is left alone
+// once: if the server ended its holder's session, that relay needs a moment to reset its broker connections.
+func (r *reporter) MayLead(ctx context.Context) bool {
+	if r.slotWasHeld {
+		r.slotWasHeld = false
+		return false
+	}
+	return r.mayLead == nil || r.mayLead(ctx)
 }
 
 func (r *reporter) isStandby() bool { return r.leader != nil }
@@ -111,6 +125,7 @@ func (r *reporter) SnapshotBegins(slot string, lsn pglogrepl.LSN, slotIsOlder bo
 }
 
 func (r *reporter) WaitingForSlot(_ string, pid int32, application string) {
+	r.slotWasHeld = true
 	if r.standBy(start.Holder{PID: pid, Application: application}) {
 		r.log.Info().Int32("pid", pid).Str("application_name", application).Msg("waiting for the replication slot")
 	}
@@ -160,6 +175,9 @@ func (r switchReporter) SlotCreated(slot string, lsn pglogrepl.LSN, _ int64) {
 	r.log.Warn().Str("slot", slot).Stringer("lsn", lsn).
 		Msg("replication slot created; rows committed before the polling setup are relayed only by a snapshot")
 }
+
+// MayLead is true, because this relay holds the lease.
+func (r switchReporter) MayLead(context.Context) bool { return true }
 
 func (r switchReporter) WaitingForSlot(slot string, pid int32, application string) {
 	r.switchBlocked(fmt.Errorf("replication slot %q is active for pid %d (%s)", slot, pid, application))
