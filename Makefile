@@ -62,6 +62,11 @@ patroni: ## Run failovers on two real Patroni nodes; needs postgresql-18 or micr
 	@bash .ci/setup patroni
 	OUTBOX_TEST_PATRONI=1 $(GO) test -count=1 -timeout 40m -parallel 3 $(ARGS) ./test/patroni
 
+.PHONY: partitions
+partitions: ## Drop packets between the programs and the servers, in network namespaces; needs root
+	@[ "$$(id -u)" -ne 0 ] || bash .ci/setup partitions
+	OUTBOX_TEST_PARTITIONS=1 $(GO) test -v -count=1 -timeout 40m -parallel 10 ./test/partitions $(ARGS)
+
 .PHONY: brokers
 brokers: tools ## Run delivery, dead letters, -verify and exactly-once against older Kafka releases
 	OUTBOX_TEST_BROKERS=1 $(GO) test -count=1 -timeout $(TEST_TIMEOUT) -parallel 3 $(ARGS) ./test/brokers
