@@ -11,7 +11,20 @@ import (
 )
 
 // droppedSQL is true for a progress row whose table no longer exists. The relay may not delete it.
-const droppedSQL = `NOT EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid = outbox)`
+const droppedSQL = `NOT EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid = outbox AND relkind IN ('r', 'p'))`
+
+// identifiedSQL is the outbox of a row r, or 0 if its table was dropped before a dump. The dump then has a number
+// instead of a name, and the new server may have given that OID to another table. pg_upgrade keeps OIDs too,
+// so the stored name decides. Earlier releases stored none.
+func (s Store) identifiedSQL() string {
+	return `CASE WHEN (state #>> '{origin,table}' = r.outbox::oid::text
+			AND state #>> '{origin,system}' <> (SELECT system_identifier::text FROM pg_control_system())) IS NOT true THEN r.outbox::oid
+		WHEN coalesce(state ->> 'table' = (SELECT nspname || '.' || relname FROM pg_catalog.pg_class c
+				JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE c.oid = r.outbox),
+			EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = r.outbox AND attname = ` + replication.Literal(s.Position) + `)
+				AND NOT EXISTS (SELECT FROM ` + s.Table.SQL() + ` twin WHERE (twin.name, twin.outbox) = (r.name, r.outbox) AND twin.ctid <> r.ctid))
+		THEN r.outbox::oid ELSE 0::oid END`
+}
 
 // Dropped returns the tables that no longer exist.
 func Dropped(ctx context.Context, conn *pgx.Conn, tables []uint32) (dropped []uint32, _ error) {
@@ -29,6 +42,8 @@ func (s Store) DroppedRows() error {
 }
 
 // DeleteSQL returns the statement that removes the row of one table.
-func (s Store) DeleteSQL(oid uint32) string {
-	return fmt.Sprintf("DELETE FROM %s WHERE name = %s AND outbox = %d", s.Table.SQL(), replication.Literal(s.Relay), oid)
+func (s Store) DeleteSQL(oid uint32) string { return fmt.Sprint(s.deleteSQL(), oid) }
+
+func (s Store) deleteSQL() string {
+	return "DELETE FROM " + s.Table.SQL() + " WHERE name = " + replication.Literal(s.Relay) + " AND outbox = "
 }

@@ -73,7 +73,9 @@ type State struct {
 	Durable
 
 	// Origin is the server and table that the transaction ids and counters belong to.
-	Origin   cursor.Origin   `json:"origin"`
+	Origin cursor.Origin `json:"origin"`
+	// Table is the table's name in that origin, as schema.table.
+	Table    string          `json:"table,omitempty"`
 	Verified cursor.Horizon  `json:"verified"`
 	Head     cursor.Head     `json:"head,omitzero"`
 	Activity cursor.Activity `json:"activity"`
@@ -102,6 +104,9 @@ type Durable struct {
 	SharedUpTo int64 `json:"shared_up_to,omitempty"`
 	// Bypassed reports that polling took over from a stream that may have sent the successors of a row, but not the row.
 	Bypassed bool `json:"bypassed,omitempty"`
+	// Predating is the last position that was drawn before the table joined a running relay. The rows up to
+	// there may be older than its publication.
+	Predating int64 `json:"predating,omitempty"`
 	// Swept is a WAL position before which polling has read every commit. A switch to replication sets it.
 	Swept pglogrepl.LSN `json:"swept,omitempty"`
 }
@@ -126,19 +131,35 @@ func (s State) Encode(anchor *cursor.Anchor) ([]byte, error) {
 	return json.Marshal(stateColumn{s, anchor})
 }
 
-// rowsSQL is a subquery for the relay's rows, with NULL in the optional columns that the
-// table lacks: a name that the inner query cannot resolve refers to the outer one.
-func (s Store) rowsSQL() string {
+// rowsSQL is a subquery for the relay's rows.
+func (s Store) rowsSQL() string { return s.selectSQL("outbox::oid", s.mineSQL()) }
+
+// identifiedRowsSQL is rowsSQL with the outbox 0 in the rows that name an unrelated relation since a restore.
+// A relay parks those when it starts, so frequent statements can spare the cost.
+func (s Store) identifiedRowsSQL() string {
+	if s.Outbox != 0 {
+		return s.rowsSQL()
+	}
+	return s.selectSQL(s.identifiedSQL(), s.mineSQL())
+}
+
+func (s Store) mineSQL() string {
 	mine := "name = " + replication.Literal(s.Relay)
 	if s.Outbox != 0 {
 		mine += fmt.Sprintf(" AND outbox = %d::oid", s.Outbox)
 	}
+	return mine
+}
+
+// selectSQL is a subquery for the rows r that meet a condition, with NULL in the optional columns that
+// the table lacks: a name that the inner query cannot resolve refers to the outer one.
+func (s Store) selectSQL(outbox, condition string) string {
 	return `(SELECT stored.* FROM (SELECT NULL::int8 AS start_position, NULL::timestamptz AS checkpoint_at, NULL::pg_lsn AS slot_seen,
 			NULL::text AS doubt, NULL::jsonb AS state, NULL::int8multirange AS skipped) absent,
-		LATERAL (SELECT tableoid AS stored_in, xmin AS changed_by, outbox::oid, mode, fresh, owner, version,
+		LATERAL (SELECT tableoid AS stored_in, ctid AS stored_at, xmin AS changed_by, name, ` + outbox + ` AS outbox, mode, fresh, owner, version,
 				lease_until = 'infinity' AS halted, done, gap_lo, gap_hi, filter_until,
 				start_position, checkpoint_at, slot_seen, doubt, state, skipped
-			FROM ` + s.Table.SQL() + ` WHERE ` + mine + `) stored)`
+			FROM ` + s.Table.SQL() + ` r WHERE ` + condition + `) stored)`
 }
 
 // Load reads the relay's rows. The progress table must exist.
@@ -157,7 +178,7 @@ func (s Store) load(ctx context.Context, conn *pgx.Conn, rangesSQL string) ([]Ro
 			coalesce(filter_until, '0/0')::text, CASE WHEN halted THEN coalesce(owner, 'the lease never expires') ELSE '' END,
 			`+migratedSQL("stored_in")+`,
 			start_position, checkpoint_at IS NOT NULL, coalesce(slot_seen, '0/0')::text, coalesce(doubt, ''),
-			coalesce(state, '{}'), `+rangesSQL+` FROM `+s.rowsSQL()+` p ORDER BY outbox`)
+			coalesce(state, '{}'), `+rangesSQL+` FROM `+s.identifiedRowsSQL()+` p ORDER BY outbox`)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.Table, err)
 	}

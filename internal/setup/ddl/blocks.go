@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -55,25 +56,24 @@ func (s *Setup) ReportUnpublished(name replication.Name) string {
 }
 
 func (s *Setup) track(start Start) string {
-	adopt, mode, startPosition := "", "'polling'", "NULL"
+	adopt := ""
 	if start.Adopt {
 		adopt = indent(adoptBlock)
 	}
-	switch {
-	case start.First:
-		startPosition = "start_after"
-	case s.Recover:
-		mode = "'replication'"
+	addRow := "$add_row"
+	if start.First {
+		addRow = "$add_first_row"
 	}
-	return strings.NewReplacer("$adopt", adopt, "$mode", mode, "$start_position", startPosition).Replace(trackBlock)
+	return strings.NewReplacer("$adopt", adopt, "$add_row", addRow).Replace(trackBlock)
 }
 
-// state is the initial value of the progress row's column state. It turns slot recovery on.
-func (s *Setup) state() string {
-	if s.Recover {
-		return `'{"recover": true}'`
-	}
-	return "NULL"
+func (s *Setup) addRow(first string) string {
+	return strings.TrimSpace(indent(indent(indent(
+		s.store().AddRowSQL(progress.NewRow{Table: "target", Done: "start_after", Drawn: "drawn", First: first})))))
+}
+
+func (s *Setup) store() progress.Store {
+	return progress.Store{Table: s.Progress, Relay: s.Name, Position: s.Position, Recover: s.Recover}
 }
 
 func (s *Setup) createTable() string {
@@ -101,12 +101,14 @@ func (s *Setup) forEach(tables []replication.Name, blocks ...string) string {
 		publications = "p.pubname = " + replication.Literal(s.Publication)
 	}
 	body := strings.NewReplacer(
-		"$progress", s.Progress.SQL(),
 		"$store", replication.Literal(s.Progress.SQL()),
+		"$row", s.store().RowSQL("target"),
+		"$add_row", s.addRow("false"),
+		"$add_first_row", s.addRow("true"),
+		"$delete_row", s.store().DeleteHintSQL("target"),
 		"$attribute", replication.Literal(s.Position),
 		"$grantee", replication.Literal(s.Role),
 		"$name", replication.Literal(s.Name),
-		"$state", s.state(),
 		"$hazard", replication.Literal(repair.ColumnHazard),
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,

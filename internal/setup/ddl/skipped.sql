@@ -6,7 +6,7 @@ DECLARE
     older bigint;
 BEGIN
     SELECT done, mode = 'replication' AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost') AS streams
-        INTO setup FROM $progress WHERE name = $name AND outbox = target AND fresh;
+        INTO setup FROM $row stored WHERE fresh;
     IF FOUND THEN
         SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p
             LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = target

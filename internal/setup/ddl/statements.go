@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -84,18 +85,14 @@ func (s *Setup) CreateIndex(name replication.Name, concurrently bool) string {
 }
 
 // InsertFirstRow is Track with Start.First for a table that the same transaction created.
-func (s *Setup) InsertFirstRow(name replication.Name) string {
-	return fmt.Sprintf("INSERT INTO %s (name, outbox, start_position, state)\n    VALUES (%s, %s, 0, %s)",
-		s.Progress.SQL(), replication.Literal(s.Name), replication.Literal(name.SQL()), s.state())
-}
+func (s *Setup) InsertFirstRow(name replication.Name) string { return s.store().AddEmptyRowSQL(name) }
 
 // SlotRowName names the row that records the slot of a relay whose tables have no position.
 func (s *Setup) SlotRowName() string { return progress.SlotRowName(s.Name) }
 
 // InsertSlotRow returns the statement that adds that row. first allows the relay to create the slot once.
 func (s *Setup) InsertSlotRow(first bool) string {
-	return fmt.Sprintf("INSERT INTO %s (name, outbox, mode, fresh) VALUES (%s, %s, 'replication', %t) ON CONFLICT DO NOTHING",
-		s.Progress.SQL(), replication.Literal(s.SlotRowName()), replication.Literal(s.Progress.SQL()), first)
+	return s.store().AddSlotRowSQL(strconv.FormatBool(first))
 }
 
 // GrantSequence returns a grant on the sequence of a column, whatever its name will be.

@@ -6,11 +6,11 @@ DECLARE
     target regclass := outbox_name;
     has_column boolean := EXISTS (SELECT FROM pg_attribute WHERE attrelid = target AND attname = $attribute);
     existing record;
-    start_mode text;
     counter text;
     start_after bigint;
+    drawn bigint;
 BEGIN
-    SELECT * INTO existing FROM $progress WHERE name = $name AND outbox = target;
+    SELECT * INTO existing FROM $row stored;
     EXIT track WHEN FOUND AND has_column;
     -- The tracked column still exists unless a column was dropped after the last one that has a sequence.
     IF NOT existing.fresh AND NOT coalesce((SELECT attisdropped FROM pg_attribute WHERE attrelid = target AND attnum > 0
@@ -20,8 +20,7 @@ BEGIN
         RAISE EXCEPTION 'relay % already tracks % by a column other than %', $name, target, $attribute
             USING HINT = format('Pass the relay''s -table.field.position. To switch columns instead, stop the relay, '
                 'run the statement below and this setup, then -resend the rows whose old position is above %s.'
-                || E'\nDELETE FROM %s WHERE name = %L AND outbox = %s;',
-                least(existing.done, existing.gap_lo[1] - 1), $store, $name, target::oid);
+                || E'\n%s;', existing.settled, $delete_row);
     END IF;
     IF EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND slot_name ~ ('^' || $name || '_[0-9]+_of_[0-9]+$')) THEN
         RAISE EXCEPTION 'relay % has shard slots, whose pending events would be skipped', $name
@@ -58,22 +57,6 @@ BEGIN
                 'If its default calls nextval, link that sequence to it with ALTER SEQUENCE ... OWNED BY.';
     END IF;
     EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO start_after;
-$adopt    -- All tables of a relay share one mode. A relay with a slot drains it before it polls.
-    start_mode := coalesce(
-        (SELECT mode FROM $progress LEFT JOIN pg_class c ON c.oid = outbox WHERE name = $name ORDER BY c.oid IS NULL, mode DESC LIMIT 1),
-        (SELECT 'replication' FROM pg_replication_slots WHERE slot_name = $name AND database = current_database()),
-        $mode);
-    -- The rows of a table that joins a streaming relay may still wait in the slot. A recovery must not skip them.
-    IF start_mode = 'replication' AND EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh) THEN
-        start_after := 0;
-    END IF;
-    DELETE FROM $progress WHERE name = $name AND outbox = target;
-    INSERT INTO $progress (name, outbox, done, mode, start_position, state)
-        VALUES ($name, target, start_after, start_mode, $start_position, $state);
-    -- If that slot may have been lost since the relay's last checkpoint, make the relay recover the whole table.
-    IF EXISTS (SELECT FROM $progress p WHERE name = $name AND mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT EXISTS (
-        SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost' AND restart_lsn < greatest(p.slot_seen, p.filter_until)))
-    THEN
-        UPDATE $progress SET fresh = false, start_position = 0 WHERE name = $name AND outbox = target;
-    END IF;
+$adopt    EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO drawn;
+    $add_row;
 END;

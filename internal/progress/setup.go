@@ -1,0 +1,117 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// The setup adds progress rows from scripts that also run without the relay. The arguments of the
+// functions here that end in SQL are therefore SQL expressions.
+
+// NewRow describes the row of a table that the relay has not tracked before.
+type NewRow struct {
+	Table string // regclass
+	// Done is the position above which a polling relay sends the rows.
+	Done string
+	// Drawn is the last position that was drawn from the table's sequence.
+	Drawn string
+	// First is true if the relay provably never had a slot. It then polls until it has created one.
+	First string
+}
+
+// All tables of a relay share one mode, and a relay with a slot drains it before it polls.
+// A switch that this statement races with is made up for by Store.AlignModes.
+const currentModeSQL = `coalesce(
+        (SELECT mode FROM $progress LEFT JOIN pg_class c ON c.oid = outbox WHERE name = $name
+            ORDER BY c.oid IS NULL, version = 0, mode DESC LIMIT 1),
+        (SELECT 'replication' FROM pg_replication_slots WHERE slot_name = $name AND database = current_database()),
+        $default_mode)`
+
+const addRowSQL = `-- The rows of a table that joins a streaming relay may still wait in the slot, so a recovery must not skip them.
+-- If that slot may have been lost since the last checkpoint, the relay recovers the whole table.
+WITH relay AS (SELECT ` + currentModeSQL + ` AS mode,
+    EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh) AS started,
+    EXISTS (SELECT FROM $progress p WHERE name = $name AND outbox <> $table AND mode = 'replication' AND checkpoint_at IS NOT NULL
+        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost'
+            AND restart_lsn < greatest(p.slot_seen, p.filter_until))) AS unproven),
+replaced AS (DELETE FROM $progress WHERE name = $name AND outbox = $table RETURNING 1)
+INSERT INTO $progress (name, outbox, mode, fresh, done, start_position, state)
+    SELECT $name, $table, mode, NOT unproven, done, CASE WHEN unproven THEN 0 WHEN $first THEN done END,
+        CASE WHEN started AND $drawn > 0 THEN coalesce($state, '{}') || jsonb_build_object('predating', $drawn) ELSE $state END
+    FROM relay, (SELECT count(*) FROM replaced) deleted_first,
+        LATERAL (SELECT CASE WHEN mode = 'replication' AND started THEN 0 ELSE $done END AS done) initial`
+
+// AddRowSQL returns the statement that adds a table's row, in place of any earlier one. The caller
+// must keep writers out of the table. Store.Recover turns slot recovery on.
+func (s Store) AddRowSQL(row NewRow) string {
+	mode := "'polling'"
+	if s.Recover {
+		mode = "CASE WHEN " + row.First + " THEN 'polling' ELSE 'replication' END"
+	}
+	return s.script(addRowSQL, "$table", row.Table, "$done", row.Done, "$drawn", row.Drawn, "$first", row.First, "$default_mode", mode)
+}
+
+// AddEmptyRowSQL is AddRowSQL for a table that the same transaction created, which nobody can have written to.
+func (s Store) AddEmptyRowSQL(table replication.Name) string {
+	return s.script(`INSERT INTO $progress (name, outbox, start_position, state, mode)
+    VALUES ($name, $table, 0, $state, `+currentModeSQL+`)`, "$table", replication.Literal(table.SQL()), "$default_mode", "'polling'")
+}
+
+// AddSlotRowSQL returns the statement that adds the row named by SlotRowName. first allows the relay to create the slot once.
+func (s Store) AddSlotRowSQL(first string) string {
+	return fmt.Sprintf("INSERT INTO %s (name, outbox, mode, fresh) VALUES (%s, %s, 'replication', %s) ON CONFLICT DO NOTHING",
+		s.Table.SQL(), replication.Literal(SlotRowName(s.Relay)), replication.Literal(s.Table.SQL()), first)
+}
+
+// RowSQL returns a subquery with the columns fresh, mode, done and settled of a table's row, if it has one.
+func (s Store) RowSQL(table string) string {
+	return s.script(`(SELECT fresh, mode, done, least(done, gap_lo[1] - 1) AS settled FROM $progress WHERE name = $name AND outbox = $table)`,
+		"$table", table)
+}
+
+// DeleteHintSQL returns an expression whose value is DeleteSQL for a table.
+func (s Store) DeleteHintSQL(table string) string {
+	return replication.Literal(s.deleteSQL()) + " || " + table + "::oid"
+}
+
+// script expands $progress, $name, $state and further pairs of placeholder and text.
+func (s Store) script(sql string, more ...string) string {
+	state := "NULL::jsonb"
+	if s.Recover {
+		state = `'{"recover": true}'::jsonb`
+	}
+	return strings.NewReplacer(append(more, "$progress", s.Table.SQL(), "$name", replication.Literal(s.Relay), "$state", state)...).Replace(sql)
+}
+
+// Registration is what the setup needs to know about a row of any relay.
+type Registration struct {
+	Relay string
+	// OfSlot marks the row that SlotRowName names. Its OID is that of the progress table.
+	OfSlot  bool
+	OID     uint32
+	Dropped bool
+	Started bool // a relay has stored progress
+	// AwaitsFirstStart reports that the setup has proven a first start, which has not happened yet.
+	AwaitsFirstStart bool
+}
+
+// Registrations returns the rows of all relays. The session needs Access.Check(ToRead).
+func Registrations(ctx context.Context, conn *pgx.Conn, table replication.Name, position string) ([]Registration, error) {
+	s := Store{Table: table, Position: position}
+	rows, err := conn.Query(ctx, `SELECT split_part(name, ':', 1), name LIKE $1, outbox, `+droppedSQL+`, NOT fresh,
+			fresh AND (name LIKE $1 OR mode = 'polling' AND start_position IS NOT NULL)
+		FROM `+s.selectSQL(s.identifiedSQL(), "true")+` p ORDER BY 1, 3`, SlotRowName("%"))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", table, err)
+	}
+	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Registration])
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", table, err)
+	}
+	return all, nil
+}
