@@ -10,12 +10,13 @@
 //	}
 //	return relay.Run(ctx)
 //
-// The outbox-relay binary runs the same relay, and prepares the database with its -setup command.
-// If every replica of a service embeds a relay, one leads and the others stand by.
+// With the same Config, [Setup] prepares the database and [NewPruner] deletes delivered rows. The
+// outbox-relay and outbox-pruner binaries run the same code. Every replica of a service may use all
+// three at once: one relay leads, and the others stand by.
 //
 // # Packages for applications
 //
-//   - outboxrelay, this package, embeds the relay.
+//   - outboxrelay, this package, embeds the setup, the relay and the pruner.
 //   - [github.com/outbox-relay/outbox-relay/schema/outbox] writes events in the application's transaction.
 //   - [github.com/outbox-relay/outbox-relay/schema/inbox] lets a consumer process each event once.
 //   - [github.com/outbox-relay/outbox-relay/outboxtest] shows a test the records that the relay would send.

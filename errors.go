@@ -3,6 +3,7 @@ package outboxrelay
 import (
 	"errors"
 
+	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 )
 
@@ -31,7 +32,9 @@ type classifiedError struct {
 func (e *classifiedError) Unwrap() error        { return e.error }
 func (e *classifiedError) Is(target error) bool { return target == e.class }
 
+// classify gives an error its class and the library's wording.
 func classify(err error) error {
+	err = settings.Reworded(err)
 	if class := errorsByExitCode[daemon.Code(err)]; class != nil {
 		return &classifiedError{error: err, class: class}
 	}

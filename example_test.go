@@ -39,8 +39,7 @@ func ExampleNew() {
 	// Output:
 	// true
 	// 1 configuration error:
-	//   - unknown option -slot.nmae; did you mean -slot.name?
-	// run outbox-relay -help
+	//   - unknown option slot.nmae; did you mean slot.name?
 }
 
 func ExampleRelay_Handler() {

@@ -20,7 +20,7 @@ import (
 
 const module = "github.com/outbox-relay/outbox-relay"
 
-// Config configures a [Relay].
+// Config configures [Setup], a [Relay] and a [Pruner]. One Config serves all three.
 type Config struct {
 	// DatabaseURL is the option database.url: a libpq connection string or URL.
 	DatabaseURL string
@@ -28,18 +28,20 @@ type Config struct {
 	// Brokers is the option bootstrap.servers: Kafka's addresses, as host:port.
 	Brokers []string
 
-	// Options are further options by their flag names, such as "slot.name". The option "config"
-	// reads a configuration file. OUTBOX_RELAY_* and OTEL_* variables are not read. The binary's
-	// commands and its web.* and log.* options are not available.
+	// Options are further options of the relay and the pruner, by the names that they have in a shared
+	// configuration file, such as "slot.name", "retention" and "pruner.interval". The option "config" reads
+	// such a file. OUTBOX_RELAY_*, OUTBOX_PRUNER_* and OTEL_* variables are not read. The binaries' commands
+	// and their web.* and log.* options are not available.
 	Options map[string]string
 
-	// Logger receives the relay's log. The default is [slog.Default].
+	// Logger receives the log. The default is [slog.Default].
 	Logger *slog.Logger
 
 	// Registerer, if set, exports the relay's metrics from the start of [Relay.Run], with an
 	// additional label "database". Relays can share it if their database or slot.name differs.
 	// A graceful shutdown removes the metrics. After an error they remain, and report that the
-	// relay is not ready, until a new relay replaces them.
+	// relay is not ready, until a new relay replaces them. The same applies to a pruner's metrics,
+	// except that pruners can share it only if their databases differ.
 	Registerer prometheus.Registerer
 }
 
@@ -47,10 +49,6 @@ type Config struct {
 // concurrent use, and a process can run several relays.
 type Relay struct {
 	service *service.Service
-}
-
-func init() {
-	service.AsRelay = func(built *service.Service) service.Runner { return &Relay{built} }
 }
 
 // New validates the configuration and returns a relay. It does not connect, and a relay that is
@@ -72,11 +70,16 @@ func (c *Config) build() (*service.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	host := service.Host{Recent: new(logging.Recent), Registry: prometheus.NewRegistry(), Registerer: c.Registerer}
-	host.Log = logging.ToSlog(cmp.Or(c.Logger, slog.Default()).Handler(), host.Recent)
+	host := c.host()
 	slot := prometheus.Labels{"slot": parsed.Relay.Replication.Slot}
 	prometheus.WrapRegistererWith(slot, host.Registry).MustRegister(buildinfo.LibraryGauge(service.MetricNamespace, parsed.Version))
 	return service.New(parsed, host)
+}
+
+func (c *Config) host() service.Host {
+	host := service.Host{Recent: new(logging.Recent), Registry: prometheus.NewRegistry(), Registerer: c.Registerer}
+	host.Log = logging.ToSlog(cmp.Or(c.Logger, slog.Default()).Handler(), host.Recent)
+	return host
 }
 
 // values merges the fields into the options.
@@ -85,7 +88,7 @@ func (c *Config) values() (map[string]string, error) {
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
 	for name := range values {
 		if _, twice := c.Options[name]; twice {
-			return nil, fmt.Errorf("-%s is set both in Config.Options and by its own field; remove one", name)
+			return nil, fmt.Errorf("%s is set both in Config.Options and by its own field; remove one", name)
 		}
 	}
 	maps.Copy(values, c.Options)
@@ -106,7 +109,7 @@ func (r *Relay) Run(ctx context.Context) error { return classify(r.service.Run(c
 // Ready returns nil while new events would reach Kafka through this relay, and otherwise the
 // reasons. It does not block. A standby is not ready, so do not make the readiness of a
 // replicated service depend on it.
-func (r *Relay) Ready() error { return r.service.Ready() }
+func (r *Relay) Ready() error { return settings.Reworded(r.service.Ready()) }
 
 // Handler serves the status page at /, and /status, /status/events, /metrics, /livez, /readyz and
 // /availablez. It has no authentication. Use [http.StripPrefix] to serve it under a prefix.

@@ -12,16 +12,17 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prunerconfig"
 )
 
 // runCheck is -check.
-func (s *settings) runCheck(ctx context.Context, p daemon.Process) error {
-	report := prune.Check(ctx, s.build(prometheus.NewRegistry(), zerolog.Nop(), p))
+func runCheck(ctx context.Context, p daemon.Process, s *prunerconfig.Settings) error {
+	report := prune.Check(ctx, s.Build(prometheus.NewRegistry(), zerolog.Nop(), p.Stdout))
 	write := report.Text
 	if file, ok := p.Stdout.(*os.File); ok && isatty.IsTerminal(file.Fd()) {
 		write = report.Terminal
 	}
-	if s.checkFormat == "json" {
+	if s.CheckFormat == "json" {
 		write = report.JSON
 	}
 	if err := write(p.Stdout); err != nil {

@@ -3,14 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 )
 
 // execute runs the whole program in this process.
@@ -47,6 +45,9 @@ func TestAnswers(t *testing.T) {
 		{"-time.zone Mars/Olympus", daemon.Config, []string{"is not a time zone"}},
 		{"-inbox.table outbox -table.include.list public.outbox", daemon.Config, []string{"without proof of delivery"}},
 		{"-print-sql -inbox.table inbox", daemon.OK, []string{`DELETE ON "public"."inbox"`}},
+		{"-config.print -retention 3d -database.url postgres://a:geheim@db/shop", daemon.OK,
+			[]string{"OUTBOX_PRUNER_DATABASE_URL='***' \\\noutbox-pruner \\\n  -retention=3d\n"}},
+		{"-config.print -slot.name ,", daemon.Config, []string{"# rejected: slot.name: is empty"}},
 		{"-print-metrics", daemon.OK, []string{"outbox_pruner_proof_breaks_total"}},
 		{"-batch.pages 0", daemon.Config, []string{"is less than 1"}},
 		{"-once -database.url postgres://nobody:geheim@/x?host=" + t.TempDir(), daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help
@@ -61,42 +62,13 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-func TestQuotedTableNamesKeepTheirQuotes(t *testing.T) {
+func TestKafkaClientIsNotLinked(t *testing.T) {
 	t.Parallel()
-	set, s := declare()
-	var env []string
-	for _, name := range []string{"PROGRESS_TABLE", "STATE_TABLE", "TABLE_INCLUDE_LIST", "INBOX_TABLE"} {
-		env = append(env, "OUTBOX_PRUNER_"+name+`="a.`+name+`"`)
-	}
-	if err := set.Parse(nil, env); err != nil {
+	packages, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
+	if err != nil {
 		t.Fatal(err)
 	}
-	p := s.prune
-	got := []string{p.Progress.Table.Table, p.State.Table, p.Tables[0].Table, p.Inbox.Tables[0].Table}
-	if diff := cmp.Diff([]string{"a.PROGRESS_TABLE", "a.STATE_TABLE", "a.TABLE_INCLUDE_LIST", "a.INBOX_TABLE"}, got); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-func TestOnlyPartitionsDropTrimsPartitions(t *testing.T) {
-	t.Parallel()
-	for args, want := range map[string]bool{
-		"-partitions=drop": true, "-partitions.drop": false, "-partitions=drop -partitions.drop": false, "-partitions=detach": false,
-	} {
-		set, s := declare()
-		if err := set.Parse(strings.Fields(args), nil); err != nil || s.prune.TrimPartitions != want {
-			t.Errorf("%s: TrimPartitions = %t, %v", args, s.prune.TrimPartitions, err)
-		}
-	}
-}
-
-func TestSlotsAndPublications(t *testing.T) {
-	t.Parallel()
-	set, s := declare()
-	if err := set.Parse([]string{"-slot.name", "a,b", "-publication.name", "p,q"}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff([]prune.Slot{{Name: "a", Publication: "p"}, {Name: "b", Publication: "q"}}, s.prune.Slots); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	if strings.Contains(string(packages), "/sarama") {
+		t.Error("the pruner imports sarama")
 	}
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 
-	_ "github.com/outbox-relay/outbox-relay" // provides service.AsRelay
 	"github.com/outbox-relay/outbox-relay/internal/command"
 	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
@@ -50,10 +49,9 @@ func serve(ctx context.Context, p daemon.Process, s *settings.Settings) error {
 	}
 	settings.TellExposed(host.Log, s.Set.Effective())
 
-	relay := service.AsRelay(built)
 	run := func(ctx context.Context) error {
 		defer built.Linger()
-		return daemon.Reported(relay.Run(ctx))
+		return daemon.Reported(built.Run(ctx))
 	}
 	return server.Together(ctx, p.Env, run, daemon.FitProcessors)
 }

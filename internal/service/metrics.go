@@ -2,14 +2,15 @@ package service
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 )
 
-// exportedMetrics are a relay's metrics on an application's registerer. They stay there after a
+// exportedMetrics are a relay's or a pruner's metrics on an application's registerer. They stay there after a
 // failure, so that alerts see a relay that is not ready, until a successor replaces them.
 type exportedMetrics struct {
 	prometheus.Collector
@@ -17,15 +18,18 @@ type exportedMetrics struct {
 	failed     atomic.Bool
 }
 
-func (s *Service) exportMetrics() (*exportedMetrics, error) {
-	exported := &exportedMetrics{Collector: s.host.Registry}
-	if s.host.Registerer == nil {
+// databaseLabel tells apart relays on different databases, which may use the same slot name.
+func databaseLabel(database *postgres.Database) string {
+	name := database.Name()
+	return name[strings.Index(name, "@")+1:]
+}
+
+func (h *Host) exportMetrics(database *postgres.Database) (*exportedMetrics, error) {
+	exported := &exportedMetrics{Collector: h.Registry}
+	if h.Registerer == nil {
 		return exported, nil
 	}
-	// Relays on different databases may use the same slot name.
-	name := s.settings.Database.Name()
-	labels := prometheus.Labels{"database": name[strings.Index(name, "@")+1:]}
-	exported.registerer = prometheus.WrapRegistererWith(labels, s.host.Registerer)
+	exported.registerer = prometheus.WrapRegistererWith(prometheus.Labels{"database": databaseLabel(database)}, h.Registerer)
 	err := exported.registerer.Register(exported)
 	if duplicate, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
 		if earlier, ok := duplicate.ExistingCollector.(*exportedMetrics); ok && earlier.failed.CompareAndSwap(true, false) {
@@ -33,11 +37,7 @@ func (s *Service) exportMetrics() (*exportedMetrics, error) {
 			err = exported.registerer.Register(exported)
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("register the metrics of slot %q in %s: %w; if relays with the same database and slot.name "+
-			"share a registerer, label each with prometheus.WrapRegistererWith", s.settings.Relay.Replication.Slot, labels["database"], err)
-	}
-	return exported, nil
+	return exported, err
 }
 
 func (e *exportedMetrics) remove() {

@@ -1,10 +1,11 @@
-// Package service assembles a relay with its status page, heartbeats and exporters. It has no
-// process-wide effects. Package outboxrelay is its public face.
+// Package service assembles a relay with its status page, heartbeats and exporters, and an embedded pruner.
+// It has no process-wide effects. Package outboxrelay is its public face.
 package service
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -23,16 +24,6 @@ import (
 
 // MetricNamespace is the prefix of all metrics.
 const MetricNamespace = "outbox_relay"
-
-// Runner is an outboxrelay.Relay, as far as the binary uses it.
-type Runner interface {
-	Run(ctx context.Context) error
-}
-
-// AsRelay is set by package outboxrelay. It lets the binary create a Relay from its parsed command
-// line, without a constructor in the public API. outboxrelay.New would reject the binary's own
-// options, and lose the source of each value.
-var AsRelay func(*Service) Runner
 
 // Host is what the binary or the embedding application provides.
 type Host struct {
@@ -98,9 +89,11 @@ func (s *Service) Run(ctx context.Context) error {
 	if s.started.Swap(true) {
 		return daemon.Configuration(errStarted)
 	}
-	exported, err := s.exportMetrics()
+	exported, err := s.host.exportMetrics(&s.settings.Database)
 	if err != nil {
-		return daemon.Configuration(err)
+		return daemon.Configuration(fmt.Errorf("register the metrics of slot %q in %s: %w; "+
+			"if relays with the same database and slot.name share a registerer, label each with prometheus.WrapRegistererWith",
+			s.settings.Relay.Replication.Slot, databaseLabel(&s.settings.Database), err))
 	}
 	s.logStart()
 	if err = s.run(ctx); err == nil {

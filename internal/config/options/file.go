@@ -70,7 +70,7 @@ func readFile(path string) ([]byte, error) {
 // readLines reads name=value lines, and skips blank lines and comments. A - before the name
 // is allowed, so that flags can be pasted, and so are the lines of a .env file. No mistake quotes a line, which may hold a secret.
 func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes []error) {
-	seen := map[string]Source{}
+	seen, shared := map[string]Source{}, s.isShared(content)
 	at := Source{Kind: File, Where: path}
 	for line := range strings.Lines(string(content)) {
 		at.Line++
@@ -79,46 +79,55 @@ func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes
 			continue
 		}
 		if len(mistakes) == maxFileMistakes {
-			return s.ownLines(out), append(mistakes, fmt.Errorf("%s: too many errors; the rest of the file was not read", at.position()))
+			return s.ownLines(out, shared), append(mistakes, fmt.Errorf("%s: too many errors; the rest of the file was not read", at.position()))
 		}
-		if line = s.fromVariable(line); line == "" {
+		if line = s.fromVariable(line, shared); line == "" {
 			continue
 		}
-		name, text, err := s.readLine(line, seen)
+		name, text, err := s.readLine(line, seen, shared)
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %w", at.position(), err))
 			continue
 		}
 		seen[name] = at
+		_, written, _ := strings.Cut(line, "=")
+		s.keepForPeer(Assignment{Name: name, Text: written, Source: at})
 		out = append(out, Assignment{name, text, at, nil})
 	}
 	if len(out) == 0 && len(mistakes) == 0 {
 		mistakes = append(mistakes, fmt.Errorf("%s: the file is empty or contains only comments", path))
 	}
-	return s.ownLines(out), mistakes
+	return s.ownLines(out, shared), mistakes
 }
 
 // fromVariable rewrites a line that sets an option's environment variable as name=value, and leaves other
 // lines alone. It returns "" for an empty variable, which sets nothing in the environment either.
-func (s *Set) fromVariable(line string) string {
+func (s *Set) fromVariable(line string, shared bool) string {
 	name, text, hasValue := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-	if name = strings.TrimSpace(name); !hasValue || !strings.HasPrefix(name, s.prefix) {
+	name = strings.TrimSpace(name)
+	option := s.peerVariable(name)
+	if !hasValue || option == "" && !strings.HasPrefix(name, s.prefix) {
 		return line
 	}
-	switch byVariable, _ := s.variables(); {
-	case byVariable[name] == nil:
+	if byVariable, _ := s.variables(); byVariable[name] != nil {
+		if option = byVariable[name].name; shared && s.sharing.OwnPrefix {
+			option = s.sharing.Prefix + option
+		}
+	}
+	switch {
+	case option == "":
 		return name + "=" + text
 	case text == "":
 		return ""
 	default:
-		return byVariable[name].name + "=" + text
+		return option + "=" + text
 	}
 }
 
 // base64End matches the last line of a PEM block, which must not be quoted as an unknown option.
 var base64End = regexp.MustCompile(`^[A-Za-z0-9]+==?$`)
 
-func (s *Set) readLine(line string, seen map[string]Source) (name, value string, err error) {
+func (s *Set) readLine(line string, seen map[string]Source, shared bool) (name, value string, err error) {
 	name, text, hasValue := strings.Cut(line, "=")
 	name = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(name), "-"), "-")
 	word := leadingName.FindString(name)
@@ -134,7 +143,11 @@ func (s *Set) readLine(line string, seen map[string]Source) (name, value string,
 	if err := s.fileName(name, seen); err != nil {
 		return "", "", err
 	}
-	if value, err = s.inFile(name).interpret(text); err != nil {
+	o := s.inFile(name)
+	if shared && o.name == name && o.syntax == identifierUnlessSharedSyntax {
+		o = &Option{syntax: plainSyntax}
+	}
+	if value, err = o.interpret(text); err != nil {
 		return "", "", fmt.Errorf("%s: %w", name, err)
 	}
 	return name, value, nil

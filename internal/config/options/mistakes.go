@@ -10,7 +10,7 @@ import (
 
 // MistakesError is everything that is wrong with a configuration.
 type MistakesError struct {
-	Program  string
+	Program  string // whose -help the message refers to; "" for a library
 	Mistakes []error
 }
 
@@ -24,6 +24,9 @@ func (e *MistakesError) Error() string {
 	fmt.Fprintf(&b, "%d configuration %s:\n", len(e.Mistakes), noun)
 	for _, m := range e.Mistakes {
 		fmt.Fprintf(&b, "  - %v\n", m)
+	}
+	if e.Program == "" {
+		return strings.TrimSuffix(b.String(), "\n")
 	}
 	fmt.Fprintf(&b, "run %s -help", e.Program)
 	return b.String()

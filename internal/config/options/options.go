@@ -73,9 +73,9 @@ type Set struct {
 
 	importer Importer
 
-	sharing     Sharing
-	peerValues  map[string]string // by option name
-	sharedFiles map[string]bool   // by path
+	sharing    Sharing
+	peerValues map[string]string // by option name
+	peerLines  []Assignment      // the lines that only the other program reads; those of files are not interpreted yet
 
 	aliases        map[string]Alias // by old name
 	deprecatedUses []deprecatedUse
@@ -95,8 +95,7 @@ func New(program Program) *Set {
 		byName:  map[string]*Option{},
 		aliases: map[string]Alias{},
 
-		peerValues:  map[string]string{},
-		sharedFiles: map[string]bool{},
+		peerValues: map[string]string{},
 	}
 	g := s.Group("This program")
 	g.List(new([]string), configName, nil, "`file` of name=value lines, with the names of options or of their variables; can be repeated, and later files take precedence")
@@ -140,8 +139,17 @@ func (s *Set) Rule(check func() error, names ...string) {
 // as not set, because compose files and manifests often pass empty ones.
 func (s *Set) Parse(args, env []string) error {
 	line, lineMistakes := s.splitArgs(args)
+	return s.parse(line, lineMistakes, env)
+}
+
+func (s *Set) parse(line []Assignment, lineMistakes []error, env []string) error {
 	vars, varMistakes := s.readEnviron(env)
 	files := s.readFiles(configPaths(line, vars))
+	for _, a := range line {
+		s.keepForPeer(a)
+	}
+	line = s.ownLines(line, false)
+	files.out = s.withoutReplaced(files.out, slices.Concat(vars, line))
 	line, vars, files.out = s.resolveAliases(line), s.resolveAliases(vars), s.resolveAliases(files.out)
 	imported, fileMistakes := s.importAll(files.foreign, env, files.out, vars, line)
 

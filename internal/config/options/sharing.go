@@ -8,6 +8,8 @@ import (
 // Sharing lets two programs read one file. Each ignores the options that only the other has.
 // The command line and the environment still accept only a program's own options.
 type Sharing struct {
+	// PeerProgram is the other program's name, from which the names of its variables follow.
+	PeerProgram string
 	// Peer is the names of the other program's options.
 	Peer []string
 	// Prefix, before an option's name, addresses a line to only one of the two programs.
@@ -20,6 +22,9 @@ type Sharing struct {
 	Conflicting []string
 	// Replaces lists, for an option set with the prefix, further options that then belong to the other program.
 	Replaces map[string][]string
+	// Overrides extends an entry of Replaces to a value from a flag, a variable or another file, provided that
+	// a shared file sets one of the listed options. Otherwise the file only completes that value.
+	Overrides map[string][]string
 }
 
 // Share makes Parse accept files that also configure another program.
@@ -33,10 +38,7 @@ func (s *Set) PeerValue(name string) (text string, ok bool) {
 }
 
 // FromSharedFile reports whether the option's value comes from a file that also configures the other program.
-func (s *Set) FromSharedFile(name string) bool {
-	source := s.Source(name)
-	return source.Kind == File && s.sharedFiles[source.Where] && source.Key == ""
-}
+func (s *Set) FromSharedFile(name string) bool { return s.Source(name).Shared }
 
 // inFile returns the option that gives a file's line its syntax, or nil if neither program has the name.
 func (s *Set) inFile(name string) *Option {
@@ -73,15 +75,68 @@ func (s *Set) fileNames() []string {
 	return names
 }
 
-// ownLines returns the lines of one file that apply to this program, and records the others for PeerValue.
-func (s *Set) ownLines(lines []Assignment) (own []Assignment) {
-	var ceded []string // options whose line without the prefix is the other program's
-	for _, line := range lines {
-		if s.byName[line.Name] != nil {
+// peerVariable returns the name that a variable of the other program has in a file, or "" if it is none.
+func (s *Set) peerVariable(name string) string {
+	rest, found := strings.CutPrefix(name, variable(s.sharing.PeerProgram)+"_")
+	i := slices.IndexFunc(s.sharing.Peer, func(option string) bool { return found && variable(option) == rest })
+	switch {
+	case i < 0:
+		return ""
+	case s.sharing.OwnPrefix:
+		return s.sharing.Peer[i]
+	}
+	return s.sharing.Prefix + s.sharing.Peer[i]
+}
+
+// isShared reports whether a file has a line with the prefix, or an option or a variable that only the other program has.
+func (s *Set) isShared(content []byte) bool {
+	for line := range strings.Lines(string(content)) {
+		name := leadingName.FindString(strings.TrimLeft(strings.TrimPrefix(strings.TrimSpace(line), "export "), "- "))
+		if s.byName[name] == nil && s.inFile(name) != nil || s.peerVariable(name) != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// keepForPeer records a line for ParseAsPeerOf, unless it sets one of this program's options.
+func (s *Set) keepForPeer(line Assignment) {
+	if s.byName[line.Name] == nil {
+		s.peerLines = append(s.peerLines, line)
+	}
+}
+
+// withoutReplaced applies Sharing.Overrides to the lines of all files.
+func (s *Set) withoutReplaced(files, stronger []Assignment) []Assignment {
+	for name, evidence := range s.sharing.Overrides {
+		var effective Source
+		for _, a := range slices.Concat(files, stronger) {
+			if a.Name == name && a.Text != "" {
+				effective = a.Source
+			}
+		}
+		competes := slices.ContainsFunc(files, func(a Assignment) bool { return a.Source.Shared && slices.Contains(evidence, a.Name) })
+		if prefixed := effective.Key != ""; effective.Kind == Default || effective.Shared || !prefixed && !competes {
 			continue
 		}
-		s.sharedFiles[line.Source.Where] = true
-		ceded = append(ceded, s.sharing.Conflicting...)
+		files = slices.DeleteFunc(files, func(a Assignment) bool {
+			replaced := a.Source.Shared && slices.Contains(s.sharing.Replaces[name], a.Name)
+			if replaced {
+				s.peerValues[a.Name] = a.Text
+			}
+			return replaced
+		})
+	}
+	return files
+}
+
+// ownLines returns the lines of one file that apply to this program, and records the others for PeerValue.
+func (s *Set) ownLines(lines []Assignment, shared bool) (own []Assignment) {
+	var ceded []string // options whose line without the prefix is the other program's
+	if shared {
+		ceded = slices.Clone(s.sharing.Conflicting)
+	}
+	for _, line := range lines {
 		if name, prefixed := s.sharing.cutPrefix(line.Name); prefixed && s.sharing.OwnPrefix {
 			ceded = append(append(ceded, name), s.sharing.Replaces[name]...)
 		}
@@ -95,6 +150,7 @@ func (s *Set) ownLines(lines []Assignment) (own []Assignment) {
 		case prefixed || s.byName[name] == nil || slices.Contains(ceded, name):
 			s.peerValues[name] = line.Text
 		default:
+			line.Source.Shared = shared
 			own = append(own, line)
 		}
 	}

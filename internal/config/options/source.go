@@ -23,6 +23,8 @@ type Source struct {
 	Where string // name of the environment variable, or path of the file
 	Line  int    // of the file, from 1; 0 if the format has no lines
 	Key   string // what the file calls the option, if it has another name for it
+	// Shared marks a line without a prefix in a file that also configures the other program.
+	Shared bool
 }
 
 // String is default, flag, environment variable NAME, or file:line, with the key behind it if there is one.
@@ -72,6 +74,9 @@ type Setting struct {
 func (s *Set) Source(name string) Source {
 	return s.option(name).source
 }
+
+// Text returns the effective value of an option as it was written.
+func (s *Set) Text(name string) string { return s.option(name).text }
 
 // Effective returns all options with their values, in the order of Usage, secrets hidden. The ones that only make
 // sense on the command line (-help, -version) are left out.

@@ -13,8 +13,9 @@ import (
 type valueSyntax int
 
 const (
-	plainSyntax      valueSyntax = iota // enclosing quotes and a trailing comment are removed
-	identifierSyntax                    // like plainSyntax, but double quotes are kept
+	plainSyntax                  valueSyntax = iota // enclosing quotes and a trailing comment are removed
+	identifierSyntax                                // like plainSyntax, but double quotes are kept
+	identifierUnlessSharedSyntax                    // identifierSyntax, except on a line that the other program reads too
 	verbatimSyntax
 	peerSyntax // like identifierSyntax, but never an error, because the other program may read the value verbatim
 )
@@ -24,6 +25,12 @@ func Verbatim() Attr { return func(o *Option) { o.syntax = verbatimSyntax } }
 
 // Identifier keeps double quotes in the value, because they delimit an SQL identifier.
 func Identifier() Attr { return func(o *Option) { o.syntax = identifierSyntax } }
+
+// IdentifierUnlessShared is Identifier for an option from which the other program removes enclosing quotes.
+// Both then read a line of a shared file alike.
+func IdentifierUnlessShared() Attr {
+	return func(o *Option) { o.syntax = identifierUnlessSharedSyntax }
+}
 
 // interpret returns the value that the text after the = stands for.
 func (o *Option) interpret(text string) (string, error) {
@@ -37,7 +44,7 @@ func (o *Option) interpret(text string) (string, error) {
 		return strings.TrimSpace(text), nil
 	case !utf8.ValidString(text):
 		return "", errors.New("the value is not valid UTF-8; save the file as UTF-8")
-	case o.syntax == identifierSyntax && strings.HasPrefix(strings.TrimSpace(text), `"`):
+	case o.syntax != plainSyntax && strings.HasPrefix(strings.TrimSpace(text), `"`):
 		return textfile.CutComment(text), nil
 	}
 	return textfile.Value(text)

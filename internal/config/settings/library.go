@@ -9,39 +9,93 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prunerconfig"
 )
 
-// binaryOption is an option, with all options below it, that only the binary supports.
+// binaryOption is an option, with all options below it, that only a binary supports.
 type binaryOption struct {
 	name   string
 	advice string
 }
 
-const runBinary = "run the outbox-relay binary for this command"
+const runBinary = "run the binary for this command"
 
 // A -config file may be shared with the binary, so these options are ignored there. Only an
-// option that selects a command is rejected everywhere.
+// option that selects a command is rejected everywhere. The first match applies.
 var binaryOptions = []binaryOption{
 	{"web", "serve Relay.Handler on the application's own HTTP server"},
 	{"log", "set Config.Logger"},
 	{"check", runBinary},
-	{"setup", runBinary},
+	{"setup.application.role", ""},
+	{"setup", "call outboxrelay.Setup, and pass it the administrator's connection string"},
 	{"verify", runBinary},
 	{"resend", runBinary},
 	{"config.print", runBinary},
+	{"dry-run", runBinary},
+}
+
+// binaryAdvice returns what to do instead of setting an option, or "" if the library supports it.
+func binaryAdvice(name string) string {
+	for _, option := range binaryOptions {
+		if name == option.name || strings.HasPrefix(name, option.name+".") {
+			return option.advice
+		}
+	}
+	return ""
 }
 
 // ForLibrary parses the options of an embedded relay. It reads no environment variable.
 func ForLibrary(version string, values map[string]string) (*Settings, error) {
 	_, s := Declare(version)
-	return s, s.parseValues(values)
+	return s, libraryMistakes(s.parseValues(values))
 }
 
 // ForRouting is ForLibrary for a caller that only routes rows, and needs no brokers.
 func ForRouting(values map[string]string) (*Settings, error) {
 	_, s := Declare("")
 	s.routingOnly = true
-	return s, s.parseValues(values, "-bootstrap.servers=unused.invalid:9092")
+	withBrokers := map[string]string{"bootstrap.servers": "unused.invalid:9092"}
+	maps.Copy(withBrokers, values)
+	return s, Reworded(libraryMistakes(s.parseValues(withBrokers)))
+}
+
+// ForSetup is ForLibrary for SetUp, which needs no brokers. An empty adminURL leaves setup.url as it is.
+func ForSetup(version string, values map[string]string, adminURL string) (*Settings, error) {
+	_, s := Declare(version)
+	found := slices.DeleteFunc(s.parseValues(values), lacksBrokers)
+	if adminURL != "" {
+		s.Setup.URL = func() (string, error) { return adminURL, nil }
+	}
+	s.Setup.On = true
+	if err := s.checkSetup(); err != nil && len(found) == 0 {
+		found = append(found, err)
+	}
+	return s, libraryMistakes(found)
+}
+
+// ForPruner parses the options of an embedded pruner, which needs no brokers.
+func ForPruner(version string, values map[string]string) (*prunerconfig.Settings, error) {
+	_, s := Declare(version)
+	found := slices.DeleteFunc(s.parseValues(values), lacksBrokers)
+	pruner, err := s.Pruner()
+	if parsed, ok := errors.AsType[*options.MistakesError](err); ok {
+		for _, mistake := range parsed.Mistakes {
+			// Both programs check the options that they have in common.
+			if !slices.ContainsFunc(found, func(earlier error) bool { return earlier.Error() == mistake.Error() }) {
+				found = append(found, mistake)
+			}
+		}
+	}
+	if pruner.Prune.DryRun && len(found) == 0 { // in a file
+		found = append(found, binaryOnly("dry-run", runBinary))
+	}
+	return pruner, libraryMistakes(found)
+}
+
+func lacksBrokers(mistake error) bool {
+	missing, ok := errors.AsType[*options.MissingError](mistake)
+	return ok && missing.Name == "bootstrap.servers"
 }
 
 var (
@@ -49,44 +103,36 @@ var (
 	beforeValue = regexp.MustCompile(`^\s*[^=\s]*`)
 )
 
-func (s *Settings) parseValues(values map[string]string, args ...string) error {
+// parseValues returns all mistakes.
+func (s *Settings) parseValues(values map[string]string) (found []error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !optionName.MatchString(name) {
 			// What follows the name may be a password.
-			return s.mistakes(fmt.Errorf("invalid option name %q; write it without a dash, spaces or a value, such as slot.name", beforeValue.FindString(name)))
+			const advice = "write it without a dash, spaces or a value, such as slot.name"
+			return []error{fmt.Errorf("invalid option name %q; %s", beforeValue.FindString(name), advice)}
 		}
-		args = append(args, "-"+name+"="+values[name])
+		if advice := binaryAdvice(strings.TrimPrefix(name, sharedfile.Prefix)); advice != "" {
+			found = append(found, binaryOnly(name, advice))
+		}
 	}
 	if slices.Contains(options.SplitList(values["config"]), "-") {
-		return s.mistakes(errors.New("-config: an embedded relay does not read standard input; name a file"))
+		return []error{errors.New("config: the library does not read standard input; name a file")}
 	}
-	err := s.Set.Parse(args, nil)
+	err := s.Set.ParseValues(values)
 	if info, ok := errors.AsType[*options.InfoError](err); ok {
-		return s.mistakes(binaryOnly(info.Name, runBinary))
+		return []error{binaryOnly(info.Name, runBinary)}
 	}
-	found := s.binaryOptionsInUse()
+	found = append(found, s.commandsInFiles()...)
 	if parsed, ok := errors.AsType[*options.MistakesError](err); ok {
-		for _, mistake := range parsed.Mistakes {
-			found = append(found, withoutVariable(mistake))
-		}
-	} else if err != nil {
-		return err
+		found = append(found, parsed.Mistakes...)
 	}
-	return s.mistakes(found...)
+	return found
 }
 
-func (s *Settings) mistakes(found ...error) error {
-	if len(found) == 0 {
-		return nil
-	}
-	return &options.MistakesError{Program: Program, Mistakes: found}
-}
-
-func (s *Settings) binaryOptionsInUse() (found []error) {
+func (s *Settings) commandsInFiles() (found []error) {
 	for _, setting := range s.Set.Effective() {
 		for _, option := range binaryOptions {
-			selectsCommand := setting.Name == option.name && setting.Source.Kind != options.Default
-			if selectsCommand || setting.Source.Kind == options.Flag && strings.HasPrefix(setting.Name, option.name+".") {
+			if setting.Name == option.name && option.advice != "" && setting.Source.Kind == options.File {
 				found = append(found, binaryOnly(setting.Name, option.advice))
 			}
 		}
@@ -95,13 +141,18 @@ func (s *Settings) binaryOptionsInUse() (found []error) {
 }
 
 func binaryOnly(name, advice string) error {
-	return fmt.Errorf("-%s: not available in an embedded relay; %s", name, advice)
+	return fmt.Errorf("%s: not available in an embedded relay or pruner; %s", name, advice)
 }
 
-// withoutVariable removes the advice to set an environment variable.
-func withoutVariable(mistake error) error {
-	if missing, ok := errors.AsType[*options.MissingError](mistake); ok && missing.Why == nil {
-		return fmt.Errorf("-%s is required; set it in outboxrelay.Config", missing.Name)
+// libraryMistakes returns nil if there are none. It advises neither -help nor an environment variable.
+func libraryMistakes(found []error) error {
+	if len(found) == 0 {
+		return nil
 	}
-	return mistake
+	for i, mistake := range found {
+		if missing, ok := errors.AsType[*options.MissingError](mistake); ok && missing.Why == nil {
+			found[i] = fmt.Errorf("%s is required; set it in outboxrelay.Config", missing.Name)
+		}
+	}
+	return &options.MistakesError{Mistakes: found}
 }

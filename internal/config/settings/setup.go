@@ -124,22 +124,10 @@ func login(database *postgres.Database) (provision.Role, error) {
 	return provision.Role{Name: config.User, Password: config.Password, IAM: database.Auth == postgres.AuthAWSIAM}, nil
 }
 
-// prunerDatabase applies the pruner.database.* lines of a shared file.
+// prunerDatabase returns the pruner's connection. Its other options may be invalid, as long as no pruner runs.
 func (s *Settings) prunerDatabase() *postgres.Database {
-	database := s.Database
-	if url, ok := s.Set.PeerValue("database.url"); ok {
-		database.URL = url
-	}
-	if user, ok := s.Set.PeerValue("database.user"); ok {
-		database.User = user
-	}
-	if password, ok := s.Set.PeerValue("database.password"); ok && password != "" {
-		database.Password = func() (string, error) { return password, nil }
-	}
-	if path, ok := s.Set.PeerValue("database.password.file"); ok && path != "" {
-		database.Password = func() (string, error) { return options.ReadSecret("pruner.database.password.file", path) }
-	}
-	return &database
+	pruner, _ := s.Pruner() //nolint:errcheck // connecting reports what is wrong with the database options
+	return &pruner.Database
 }
 
 // Administrator returns the connection of -setup. It verifies the server as the relay does.

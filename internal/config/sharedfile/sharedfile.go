@@ -6,6 +6,7 @@ package sharedfile
 
 import (
 	_ "embed"
+	"slices"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
@@ -23,23 +24,26 @@ var (
 
 // Relay returns the relay's view of a shared file.
 func Relay() options.Sharing {
-	return options.Sharing{Peer: strings.Fields(prunerOptions), Prefix: Prefix}
+	return options.Sharing{PeerProgram: "outbox-pruner", Peer: strings.Fields(prunerOptions), Prefix: Prefix}
 }
 
 // Pruner returns the pruner's view of a shared file.
 func Pruner() options.Sharing {
 	password := []string{"database.password", "database.password.file"}
+	database := slices.DeleteFunc(strings.Fields(relayOptions), func(name string) bool { return !strings.HasPrefix(name, "database.") })
 	return options.Sharing{
+		PeerProgram: "outbox-relay",
 		Peer:        strings.Fields(relayOptions),
 		Prefix:      Prefix,
 		OwnPrefix:   true,
 		Conflicting: []string{"web.listen-address", "batch.size"}, // the relay's batch.size counts bytes
-		// A role of the pruner's own must not be combined with the relay's credentials.
+		// A role of the pruner's own must not be combined with the relay's credentials, nor its URL with any part of the relay's.
 		Replaces: map[string][]string{
-			"database.url":           append([]string{"database.user"}, password...),
+			"database.url":           database,
 			"database.user":          password,
 			"database.password":      password,
 			"database.password.file": password,
 		},
+		Overrides: map[string][]string{"database.url": {"database.url", "database.hostname"}},
 	}
 }

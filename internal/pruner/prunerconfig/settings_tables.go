@@ -1,4 +1,4 @@
-package main
+package prunerconfig
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	_ "time/tzdata" // the container image has no time zone database
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
@@ -17,11 +16,11 @@ import (
 // ageAuto selects the timestamp column if one is configured.
 const ageAuto prune.AgeSource = "auto"
 
-func (s *settings) declareOutbox(g *options.Group) {
-	p := &s.prune
+func (s *Settings) declareOutbox(g *options.Group) {
+	p := &s.Prune
 	options.Parsed(g, &s.outboxes, "table.include.list", "public.outbox",
 		"comma-separated outbox `tables`, as schema.table or as the relay's regular expressions; the default applies only without inbox.table",
-		parseTableList, options.Identifier())
+		parseTableList, options.IdentifierUnlessShared())
 	limits := &p.Matching.Limits
 	options.Parsed(g, &limits.ExcludeTables, "table.exclude.list", "", "`tables` in table.include.list that are not pruned", replication.ParseList)
 	options.Parsed(g, &limits.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables", replication.ParseList)
@@ -36,20 +35,20 @@ func (s *settings) declareOutbox(g *options.Group) {
 	options.Parsed(g, &p.Zone, "time.zone", "UTC", "time `zone` of timestamp and date columns and of partition boundaries, such as Europe/Berlin", parseZone)
 }
 
-func (s *settings) declareInbox(g *options.Group) {
-	inbox := &s.prune.Inbox
+func (s *Settings) declareInbox(g *options.Group) {
+	inbox := &s.Prune.Inbox
 	options.Parsed(g, &inbox.Tables, "inbox.table", "", "comma-separated inbox `tables`, whose rows are deleted by age alone", parseNames, options.Identifier())
 	g.String(&inbox.Column, "inbox.column", "processed_at", "timestamp `column` of the inbox tables", options.NotEmpty())
 	g.Duration(&inbox.Retention, "inbox.retention", 30*24*time.Hour,
 		"age at which an inbox row is deleted; keep it above the topic's retention", options.AtLeast(time.Duration(0)))
 }
 
-func (s *settings) declarePartitions(g *options.Group) {
-	g.String((*string)(&s.prune.Partitions), "partitions", string(prune.Keep),
+func (s *Settings) declarePartitions(g *options.Group) {
+	g.String((*string)(&s.Prune.Partitions), "partitions", string(prune.Keep),
 		"what to do with an expired partition: keep it and delete its rows, or drop or detach it, which requires the owner's privileges",
 		options.OneOf(string(prune.Keep), string(prune.Drop), string(prune.Detach)))
 	g.Bool(&s.dropPartitions, "partitions.drop", false, "like -partitions drop, but rows stay until their whole partition expires, which avoids deleting them one by one")
-	g.Int(&s.prune.Ahead, "partitions.ahead", 0, "`number` of future partitions to maintain, sized and named like the newest one",
+	g.Int(&s.Prune.Ahead, "partitions.ahead", 0, "`number` of future partitions to maintain, sized and named like the newest one",
 		options.AtLeast(0), options.AtMost(366))
 }
 
@@ -81,8 +80,8 @@ func parseTableList(text string) (list tableList, err error) {
 
 // completeTables drops the default outbox if an inbox is named: a consumer's database may have no outbox.
 // In a file that also configures a relay, there is one.
-func (s *settings) completeTables(set *options.Set) error {
-	p := &s.prune
+func (s *Settings) completeTables(set *options.Set) error {
+	p := &s.Prune
 	p.Tables, p.Matching.Patterns = s.outboxes.names, s.outboxes.patterns
 	p.Matching.RelaysList = set.FromSharedFile("table.include.list")
 	if set.Source("table.include.list").Kind == options.Default {
@@ -122,8 +121,8 @@ func otherSelection(set *options.Set) string {
 
 // completeRetention resolves auto. The relay's timestamp column may hold a number or a backdated
 // business time, so in a shared file it counts only with an explicit retention.by.
-func (s *settings) completeRetention(set *options.Set) error {
-	switch p := &s.prune; {
+func (s *Settings) completeRetention(set *options.Set) error {
+	switch p := &s.Prune; {
 	case p.AgeBy == ageAuto && (p.TimeColumn == "" || set.FromSharedFile("table.field.event.timestamp")):
 		p.AgeBy = prune.ByObserved
 	case p.AgeBy == ageAuto:
@@ -134,18 +133,18 @@ func (s *settings) completeRetention(set *options.Set) error {
 	return nil
 }
 
-func (s *settings) completePartitions(set *options.Set) error {
+func (s *Settings) completePartitions(set *options.Set) error {
 	if set.Source("time.zone").Kind == options.Default {
-		s.prune.Zone = nil
+		s.Prune.Zone = nil
 	}
 	if !s.dropPartitions {
-		s.prune.TrimPartitions = s.prune.Partitions == prune.Drop
+		s.Prune.TrimPartitions = s.Prune.Partitions == prune.Drop
 		return nil
 	}
-	if set.Source("partitions").Kind != options.Default && s.prune.Partitions != prune.Drop {
-		return fmt.Errorf("partitions.drop: conflicts with -partitions %s; remove one of them", s.prune.Partitions)
+	if set.Source("partitions").Kind != options.Default && s.Prune.Partitions != prune.Drop {
+		return fmt.Errorf("partitions.drop: conflicts with -partitions %s; remove one of them", s.Prune.Partitions)
 	}
-	s.prune.Partitions = prune.Drop
+	s.Prune.Partitions = prune.Drop
 	return nil
 }
 

@@ -1,4 +1,5 @@
-package main
+// Package prunerconfig declares the pruner's options and builds its configuration, for the binary and for the library.
+package prunerconfig
 
 import (
 	"cmp"
@@ -16,7 +17,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
-	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
@@ -27,29 +27,34 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
-// settings are the values of all options.
-type settings struct {
-	database       postgres.Database
-	prune          prune.Config
+// Program is the name of the pruner's executable.
+const Program = "outbox-pruner"
+
+// Settings are the values of all options.
+type Settings struct {
+	Version  string
+	Database postgres.Database
+	Prune    prune.Config
+	Web      web.Config
+	Log      logging.Config
+
+	Check       bool
+	CheckFormat string
+
+	set            *options.Set
 	outboxes       tableList
 	slots          []string
 	publications   []string
 	shards         int
 	dropPartitions bool
-
-	check       bool
-	checkFormat string
-
-	web web.Config
-	log logging.Config
 }
 
-// declare names every option once: its group, default and help.
-func declare() (*options.Set, *settings) {
-	s := &settings{}
+// Declare names every option once: its group, default and help.
+func Declare(version string) (*options.Set, *Settings) {
+	s := &Settings{Version: version}
 	set := options.New(options.Program{
-		Name:    program,
-		Version: buildinfo.Version(version),
+		Name:    Program,
+		Version: version,
 		Summary: "Deletes expired outbox rows in small batches once their delivery is proven. Also maintains partitions and cleans up inbox tables.",
 		Examples: []string{
 			"# With the relay's file, after outbox-relay -setup:\noutbox-pruner -config /etc/outbox-relay/outbox.conf",
@@ -59,7 +64,8 @@ func declare() (*options.Set, *settings) {
 		},
 		Footer: "Exit codes: 0 graceful shutdown or pass complete, 1 transient error, 2 configuration error, 3 manual intervention required.",
 	})
-	s.database.Declare(set.Group("PostgreSQL"), "the privileges that -print-sql lists", "the outbox table")
+	s.set = set
+	s.Database.Declare(set.Group("PostgreSQL"), "the privileges that -print-sql lists", "the outbox table")
 	s.declareProof(set.Group("Proof of delivery"))
 	s.declareOutbox(set.Group("Outbox"))
 	s.declareInbox(set.Group("Inbox"))
@@ -67,7 +73,7 @@ func declare() (*options.Set, *settings) {
 	s.declareBatches(set.Group("Batches"))
 	s.declareOperation(set.Group("Operation"))
 	set.Share(sharedfile.Pruner())
-	set.Rule(s.database.Check)
+	set.Rule(s.checkDatabase)
 	set.Rule(func() error { return s.completeTables(set) }, "table.include.list", "inbox.table")
 	set.Rule(func() error { return s.completeRetention(set) }, "retention.by")
 	set.Rule(func() error { return s.completePartitions(set) }, "partitions", "partitions.drop")
@@ -77,8 +83,8 @@ func declare() (*options.Set, *settings) {
 	return set, s
 }
 
-func (s *settings) declareProof(g *options.Group) {
-	p := &s.prune
+func (s *Settings) declareProof(g *options.Group) {
+	p := &s.Prune
 	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots: one for all, or one per slot", options.Verbatim())
 	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
@@ -92,8 +98,8 @@ func (s *settings) declareProof(g *options.Group) {
 		"treat rows older than this `time` (2026-11-30T12:00:00Z) as delivered, without proof", parseTime)
 }
 
-func (s *settings) declareBatches(g *options.Group) {
-	p := &s.prune
+func (s *Settings) declareBatches(g *options.Group) {
+	p := &s.Prune
 	g.Int(&p.BatchPages, "batch.pages", 32, "maximum table `pages` (8 kB) per transaction", options.AtLeast(1), options.AtMost(100_000))
 	g.Int(&p.BatchSize, "batch.size", 0, "maximum `rows` deleted per transaction; 0 leaves the limit to batch.pages", options.AtLeast(0), options.AtMost(100_000))
 	g.Duration(&p.Pause, "pause", 100*time.Millisecond, "minimum delay after a transaction that deleted rows", options.AtLeast(time.Duration(0)))
@@ -102,21 +108,30 @@ func (s *settings) declareBatches(g *options.Group) {
 	g.Duration(&p.StatementTimeout, "statement.timeout", prune.DefaultStatementTimeout, "timeout for one batch", options.AtLeast(time.Millisecond))
 }
 
-func (s *settings) declareOperation(g *options.Group) {
-	g.Bool(&s.prune.Once, "once", false, "run one pass and exit, for cron")
-	g.Bool(&s.prune.DryRun, "dry-run", false, "print how many rows would be deleted, and exit")
-	g.Bool(&s.check, "check", false, "run read-only preflight checks, print how to fix each problem, and exit with the code that startup would give")
-	g.String(&s.checkFormat, "check.format", "text", "output format of -check", options.OneOf("text", "json"))
-	g.Duration(&s.prune.Interval, "interval", time.Minute, "interval between passes", options.AtLeast(time.Second))
-	s.web.Declare(g, ":9291")
-	s.log.Declare(g)
+func (s *Settings) declareOperation(g *options.Group) {
+	g.Bool(&s.Prune.Once, "once", false, "run one pass and exit, for cron")
+	g.Bool(&s.Prune.DryRun, "dry-run", false, "print how many rows would be deleted, and exit")
+	g.Bool(&s.Check, "check", false, "run read-only preflight checks, print how to fix each problem, and exit with the code that startup would give")
+	g.String(&s.CheckFormat, "check.format", "text", "output format of -check", options.OneOf("text", "json"))
+	g.Duration(&s.Prune.Interval, "interval", time.Minute, "interval between passes", options.AtLeast(time.Second))
+	s.Web.Declare(g, ":9291")
+	s.Log.Declare(g)
+	g.PrintConfig()
 	g.Info("print-sql", "print the SQL for the pruner's role and state table, and exit", s.setupSQL)
 	metricdoc.Declare(g, prune.Namespace, func(reg prometheus.Registerer) { prune.NewMetrics(reg) })
 }
 
-func (s *settings) completeOperation() error {
-	s.prune.Once = s.prune.Once || s.prune.DryRun
-	if s.prune.AssumeBefore.After(time.Now()) && !s.prune.Once {
+// checkDatabase reads certificate files, which a machine that only prints the configuration need not have.
+func (s *Settings) checkDatabase() error {
+	if s.set.Source("config.print").Kind != options.Default {
+		return nil
+	}
+	return s.Database.Check()
+}
+
+func (s *Settings) completeOperation() error {
+	s.Prune.Once = s.Prune.Once || s.Prune.DryRun
+	if s.Prune.AssumeBefore.After(time.Now()) && !s.Prune.Once {
 		return errors.New("assume.relayed.before: the time is in the future, so it would cover rows that are not written yet; use a past time")
 	}
 	return nil
@@ -124,7 +139,7 @@ func (s *settings) completeOperation() error {
 
 // completeListenAddress puts the pruner on the port after the relay's, if a shared file sets that.
 // It keeps the relay's host, which may restrict who can connect.
-func (s *settings) completeListenAddress(set *options.Set) error {
+func (s *Settings) completeListenAddress(set *options.Set) error {
 	relay, shared := set.PeerValue("web.listen-address")
 	if !shared || set.Source("web.listen-address").Kind != options.Default {
 		return nil
@@ -137,24 +152,27 @@ func (s *settings) completeListenAddress(set *options.Set) error {
 	if port != 0 {
 		port++
 	}
-	s.web.ListenAddress = net.JoinHostPort(host, strconv.FormatUint(port, 10))
+	s.Web.ListenAddress = net.JoinHostPort(host, strconv.FormatUint(port, 10))
 	return nil
 }
 
 // completeSlots pairs slots with their publications.
-func (s *settings) completeSlots() error {
-	if !s.prune.HasOutbox() {
+func (s *Settings) completeSlots() error {
+	if !s.Prune.HasOutbox() {
 		return nil
 	}
 	if len(s.slots) == 0 {
 		return errors.New("slot.name: is empty, so delivery cannot be proven; name the relay's slot")
+	}
+	if s.set.FromSharedFile("publication.name") && len(s.slots) == 1 && len(s.publications) > 1 { // one name, as for the relay
+		s.publications = []string{s.set.Text("publication.name")}
 	}
 	if n := len(s.publications); n != 1 && n != len(s.slots) {
 		return fmt.Errorf("publication.name: %d names for %d slots; give one for all, or one per slot", n, len(s.slots))
 	}
 	for i, name := range s.slots {
 		slot := prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]}
-		s.prune.Slots = append(s.prune.Slots, expandShards(slot, s.shards)...)
+		s.Prune.Slots = append(s.Prune.Slots, expandShards(slot, s.shards)...)
 	}
 	return nil
 }
@@ -171,16 +189,16 @@ func expandShards(base prune.Slot, count int) []prune.Slot {
 	return slots
 }
 
-func (s *settings) setupSQL(_ context.Context, asked *options.InfoError) (string, error) {
+func (s *Settings) setupSQL(_ context.Context, asked *options.InfoError) (string, error) {
 	if asked.Mistakes != nil {
 		return "", asked.Mistakes
 	}
-	return s.prune.SetupSQL(s.role()), nil
+	return s.Prune.SetupSQL(s.role()), nil
 }
 
 // role is as whom the pruner connects, for the SQL that makes the role. The database need not be known for that.
-func (s *settings) role() string {
-	return cmp.Or(s.database.Role(), "outbox_pruner")
+func (s *Settings) role() string {
+	return cmp.Or(s.Database.Role(), "outbox_pruner")
 }
 
 // parseNames reads tables separated by commas.

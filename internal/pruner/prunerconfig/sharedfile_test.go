@@ -1,14 +1,14 @@
-package main
+package prunerconfig
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
@@ -17,7 +17,7 @@ import (
 const relayLines = "database.url=postgres://relay@db/shop\nbootstrap.servers=kafka:9092\n"
 
 // parseFiles parses one -config file for each text.
-func parseFiles(t *testing.T, texts ...string) (*settings, error) {
+func parseFiles(t *testing.T, texts ...string) (*Settings, error) {
 	t.Helper()
 	var args []string
 	for _, text := range texts {
@@ -27,11 +27,11 @@ func parseFiles(t *testing.T, texts ...string) (*settings, error) {
 		}
 		args = append(args, "-config", path)
 	}
-	set, s := declare()
+	set, s := Declare("")
 	return s, set.Parse(args, nil)
 }
 
-func mustParseFiles(t *testing.T, texts ...string) *settings {
+func mustParseFiles(t *testing.T, texts ...string) *Settings {
 	t.Helper()
 	s, err := parseFiles(t, texts...)
 	if err != nil {
@@ -55,7 +55,7 @@ func TestListenAddressBesideTheRelay(t *testing.T) {
 		{[]string{address + ":7000", relayLines + address + ":8080"}, ":7000"},
 		{[]string{"retention=1h\n" + address + ":7000"}, ":7000"},
 	} {
-		if got := mustParseFiles(t, tt.files...).web.ListenAddress; got != tt.want {
+		if got := mustParseFiles(t, tt.files...).Web.ListenAddress; got != tt.want {
 			t.Errorf("%q: listens on %s, want %s", tt.files, got, tt.want)
 		}
 	}
@@ -64,16 +64,16 @@ func TestListenAddressBesideTheRelay(t *testing.T) {
 func TestOptionsWithAnotherMeaningInTheRelay(t *testing.T) {
 	t.Parallel()
 	const lines = "batch.size=1048576\ntable.field.event.timestamp=occurred_at\nsasl.password='\xff\n"
-	if p := mustParseFiles(t, relayLines+lines).prune; p.BatchSize != 0 || p.AgeBy != prune.ByObserved {
+	if p := mustParseFiles(t, relayLines+lines).Prune; p.BatchSize != 0 || p.AgeBy != prune.ByObserved {
 		t.Errorf("the relay's lines gave batch size %d and age by %s", p.BatchSize, p.AgeBy)
 	}
 	for _, age := range []string{"retention.by=column", "pruner.table.field.event.timestamp=occurred_at"} {
-		p := mustParseFiles(t, relayLines+lines+"pruner.batch.size=500\n"+age).prune
+		p := mustParseFiles(t, relayLines+lines+"pruner.batch.size=500\n"+age).Prune
 		if p.BatchSize != 500 || p.AgeBy != prune.ByColumn || p.TimeColumn != "occurred_at" {
 			t.Errorf("%s: batch size %d, age by %s %s", age, p.BatchSize, p.AgeBy, p.TimeColumn)
 		}
 	}
-	if p := mustParseFiles(t, relayLines+"inbox.table=inbox").prune; len(p.Tables) != 1 {
+	if p := mustParseFiles(t, relayLines+"inbox.table=inbox").Prune; len(p.Tables) != 1 {
 		t.Errorf("with an inbox, the relay's default outbox is not pruned: %v", p.Tables)
 	}
 }
@@ -85,7 +85,7 @@ func TestSeparateRoleInASharedFile(t *testing.T) {
 		"pruner.database.url=postgres://cleaner:own@db/shop",
 	} {
 		s := mustParseFiles(t, relayLines+"database.user=relay\ndatabase.password.file=/missing\n"+lines)
-		config, err := s.database.Connect()
+		config, err := s.Database.Connect()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +113,7 @@ func TestMistakesInASharedFile(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}
-	set, _ := declare()
+	set, _ := Declare("")
 	if err := set.Parse([]string{"-bootstrap.servers", "kafka:9092"}, nil); err == nil {
 		t.Error("the command line accepts an option of the relay")
 	}
@@ -154,13 +154,55 @@ func TestCommonOptionsAreReviewed(t *testing.T) {
 	}
 }
 
-func TestKafkaClientIsNotLinked(t *testing.T) {
+func TestOwnURLReplacesTheRelaysConnection(t *testing.T) {
 	t.Parallel()
-	packages, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
-	if err != nil {
-		t.Fatal(err)
+	const own = "postgres://cleaner@pooler/alias?sslmode=disable"
+	const relay = "bootstrap.servers=kafka:9092\ndatabase.hostname=db\ndatabase.port=6000\ndatabase.dbname=shop\ndatabase.user=relay\n" +
+		"database.password=secret\ndatabase.sslmode=verify-full\ndatabase.sslcert=/missing\ndatabase.sslkey=/missing\ndatabase.auth=aws-iam\n"
+	file := func(text string) string {
+		path := filepath.Join(t.TempDir(), "outbox.conf")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return "-config=" + path
 	}
-	if strings.Contains(string(packages), "/sarama") {
-		t.Error("the pruner imports sarama")
+	for name, given := range map[string]struct{ args, env []string }{
+		"prefix":           {args: []string{file(relay + "pruner.database.url=" + own)}},
+		"variable in file": {args: []string{file(relay + "OUTBOX_PRUNER_DATABASE_URL=" + own)}},
+		"later file":       {args: []string{file(relay), file("database.url=" + own)}},
+		"earlier file":     {args: []string{file("pruner.database.url=" + own), file(relay)}},
+		"flag":             {args: []string{file(relay), "-database.url=" + own}},
+		"variable":         {args: []string{file(relay)}, env: []string{"OUTBOX_PRUNER_DATABASE_URL=" + own}},
+	} {
+		set, s := Declare("")
+		if err := set.Parse(given.args, given.env); err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		if got := s.Database.Name(); got != "cleaner@pooler:5432/alias" || s.Database.Password != nil || s.Database.Auth != "password" {
+			t.Errorf("%s: connects to %s with %+v", name, got, s.Database)
+		}
+	}
+
+	// A file without an address completes a URL that both programs get from elsewhere.
+	set, s := Declare("")
+	err := set.Parse([]string{file("bootstrap.servers=kafka:9092\ndatabase.password=secret"), "-database.url=" + own}, nil)
+	if err != nil || s.Database.Password == nil {
+		t.Errorf("the file's password does not apply: %v", err)
+	}
+}
+
+func TestWarnsThatTheRelaysTLSDoesNotApply(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]bool{
+		"pruner.database.url=postgres://cleaner@db/shop":                     true,
+		"pruner.database.url=postgres://cleaner@db/shop?sslmode=verify-full": false,
+		"pruner.database.user=cleaner":                                       false,
+	} {
+		var log strings.Builder
+		mustParseFiles(t, relayLines+"database.sslmode=verify-full\n"+line).LogNotices(zerolog.New(&log))
+		if strings.Contains(log.String(), "database.ssl* options do not apply") != want {
+			t.Errorf("%s: logged %q", line, log.String())
+		}
 	}
 }

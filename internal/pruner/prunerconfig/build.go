@@ -1,0 +1,44 @@
+package prunerconfig
+
+import (
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
+	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Build completes the pruner's configuration, and registers its metrics. A dry run prints to out.
+func (s *Settings) Build(reg prometheus.Registerer, log zerolog.Logger, out io.Writer) prune.Config {
+	config := s.Prune
+	dial := replication.Config{ApplicationName: postgres.ApplicationName(Program), Connect: s.Database.Connect}
+	config.Connect = dial.Dial
+	config.Metrics = prune.NewMetrics(reg)
+	config.Log, config.Out = log, out
+	return config
+}
+
+// LogNotices reports deprecated options, and lines of a shared file that may be meant for the pruner but do not apply to it.
+func (s *Settings) LogNotices(log zerolog.Logger) {
+	s.set.LogDeprecated(log)
+	if _, shared := s.set.PeerValue("batch.size"); shared && s.Prune.BatchSize == 0 {
+		log.Info().Msg("batch.size in a shared file is the relay's, in bytes; to limit the rows per transaction, set " + sharedfile.Prefix + "batch.size")
+	}
+	if s.lacksRelaysTLS() {
+		log.Warn().Msg("the pruner has its own database.url, so the relay's database.ssl* options do not apply to it; " +
+			"add sslmode and sslrootcert to that URL, or set " + sharedfile.Prefix + "database.sslmode")
+	}
+}
+
+func (s *Settings) lacksRelaysTLS() bool {
+	mode, _ := s.set.PeerValue("database.sslmode")
+	root, _ := s.set.PeerValue("database.sslrootcert")
+	own := cmp.Or(s.Database.SSLMode, s.Database.SSLRootCert) != "" || strings.Contains(s.Database.URL, "sslmode=")
+	return !own && (root != "" || mode == "require" || strings.HasPrefix(mode, "verify"))
+}

@@ -1,0 +1,48 @@
+package outboxrelay
+
+import (
+	"context"
+
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
+)
+
+// Setup creates what the database lacks for the relay and the pruner, like outbox-relay -setup: the roles,
+// the outbox, the progress and pruner tables, the publication and the grants. It logs each change to
+// [Config.Logger], and changes nothing in a database that is set up. [Config.Brokers] may be empty.
+//
+// adminURL is the connection string of an administrator. If it is empty, Setup uses [Config.DatabaseURL].
+//
+// Every replica of a service may call Setup at the same time, also while relays and pruners are running.
+// An error that matches neither [ErrConfig] nor [ErrIntervention] may be transient, such as a lock timeout.
+func Setup(ctx context.Context, config Config, adminURL string) error {
+	values, err := config.values()
+	if err != nil {
+		return classify(daemon.Configuration(err))
+	}
+	parsed, err := settings.ForSetup(buildinfo.LibraryVersion(module), values, adminURL)
+	if err != nil {
+		return classify(daemon.Configuration(err))
+	}
+	_, err = parsed.SetUp(ctx, setupLog{config.host().Log})
+	return classify(err)
+}
+
+// setupLog logs what the binary prints.
+type setupLog struct{ log zerolog.Logger }
+
+func (l setupLog) Changed(change provision.Change) {
+	l.log.Info().Str("change", change.Text).Msg("setup changed the database")
+}
+
+func (l setupLog) Warning(text string) {
+	l.log.Warn().Str("warning", settings.LibraryWording(text)).Msg("setup has a warning")
+}
+
+func (l setupLog) Note(text string) {
+	l.log.Info().Str("note", settings.LibraryWording(text)).Msg("setup has a note")
+}
