@@ -35,6 +35,14 @@ type Relation struct {
 // IsTable reports whether it is neither a view nor a foreign table.
 func (r Relation) IsTable() bool { return r.Kind == Ordinary || r.Kind == Partitioned }
 
+// Root returns the OID of a partition's topmost partitioned table, or else its own. The relation must come from Relations.
+func (r Relation) Root() uint32 {
+	if r.parent == nil {
+		return r.OID
+	}
+	return r.parent.Root()
+}
+
 func (r *Relation) selectInto(l *selectList) {
 	l.add(&r.OID, "c.oid")
 	l.add(&r.Schema, "n.nspname::text")

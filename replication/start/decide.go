@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -150,8 +151,7 @@ func (j *judge) unusable() error {
 		return j.sendAgain("slot_lost", "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
 			name, reason, preventInvalidation(reason))
 	}
-	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); at > j.End {
-		// PostgreSQL keeps any position that a client confirms.
+	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); (*dbstate.Slot)(s).Ahead(j.End) {
 		return j.sendAgain("slot_ahead", "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}

@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -41,7 +41,8 @@ type Facts struct {
 	LockMine    bool
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
 
-	record   progress.SlotRecord // read only by a Session
+	record   progress.SlotRecord  // read only by a Session
+	scope    *dbstate.Publication // Publication with its tables
 	shards   shardFacts
 	except   exceptClause
 	failover failoverFacts
@@ -90,7 +91,7 @@ type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
 func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, more ...factReader) (*Facts, error) {
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
-	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables, (*Facts).readExcept, (*Facts).readShards}
+	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables, (*Facts).readShards}
 	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Timeout: readTimeout,
 		Settings: pgsession.Settings{"row_security": "off", "jit": "off"}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
@@ -139,103 +140,37 @@ func (f *Facts) number(setting string) int {
 }
 
 // Major is the first number of the server's version.
-func (f *Facts) Major() int {
-	digits := f.Version[:len(f.Version)-len(strings.TrimLeft(f.Version, "0123456789"))]
-	n, err := strconv.Atoi(digits)
-	if err != nil {
-		return 0
-	}
-	return n
-}
+func (f *Facts) Major() int { return dbstate.Major(f.Version) }
 
 // Slot is a row of pg_replication_slots. Columns that the server's version does not
 // have stay zero.
-type Slot struct {
-	Plugin             string `json:"plugin"`
-	Type               string `json:"slot_type"`
-	Database           string `json:"database"`
-	Temporary          bool   `json:"temporary"`
-	TwoPhase           bool   `json:"two_phase"`
-	Active             bool   `json:"active"`
-	ActivePID          int32  `json:"active_pid"`
-	RestartLSN         LSN    `json:"restart_lsn"`
-	ConfirmedFlushLSN  LSN    `json:"confirmed_flush_lsn"`
-	WALStatus          string `json:"wal_status"`
-	SafeWALSize        *int64 `json:"safe_wal_size"`       // bytes; nil is unlimited
-	InvalidationReason string `json:"invalidation_reason"` // 17 and later
-	Conflicting        bool   `json:"conflicting"`         // 16 and later
-	Failover           bool   `json:"failover"`            // 17 and later
-	Synced             bool   `json:"synced"`              // 17 and later: a standby's copy
-
-	Holder  string `json:"-"` // application_name of ActivePID
-	Sync    string `json:"-"` // its sync_state, "" if it is no walsender
-	XminAge int64  `json:"-"` // age of catalog_xmin in transactions
-}
+type Slot dbstate.Slot
 
 // LSN reads PostgreSQL's X/X notation, or null as zero.
-type LSN pglogrepl.LSN
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (l *LSN) UnmarshalText(text []byte) error {
-	lsn, err := pglogrepl.ParseLSN(string(text))
-	*l = LSN(lsn)
-	return err
-}
+type LSN = dbstate.LSN
 
 // Lost reports that the server no longer has the WAL this slot needs, and why.
-func (s *Slot) Lost() (reason string, lost bool) {
-	switch {
-	case s == nil:
-		return "", false
-	case s.InvalidationReason != "":
-		return s.InvalidationReason, true
-	case s.WALStatus == "lost":
-		return "wal_status is lost", true
-	case s.Conflicting:
-		return "conflicting with recovery", true
-	}
-	return "", false
-}
+func (s *Slot) Lost() (reason string, lost bool) { return (*dbstate.Slot)(s).Lost() }
 
 // Fits refuses a slot from which no relay of this database can have read.
 func (s *Slot) Fits(name, database string) error {
-	const another = "; choose another with -slot.name"
-	switch {
-	case s.Type != "logical":
-		return replication.Configuration.Problem("slot_type", "replication slot %q is %s, not logical%s", name, s.Type, another)
-	case s.Database != database:
-		return replication.Configuration.Problem("slot_database", "replication slot %q belongs to database %q, not %q%s: slot names are unique across all databases of a server", name, s.Database, database, another)
-	case s.Plugin != "pgoutput" && s.ConfirmedFlushLSN != 0: // one that is being made has none yet
-		return replication.Configuration.Problem("slot_plugin", "replication slot %q uses output plugin %q, not pgoutput%s", name, s.Plugin, another)
+	if reason, err := (*dbstate.Slot)(s).Mismatch(name, database); err != nil {
+		return replication.Configuration.Problem(reason, "%w", err)
 	}
 	return nil
 }
 
-// serverEnd is where the server's WAL ends, as SQL. A standby's is what it has
-// replayed.
-const serverEnd = `(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END)::text`
+// serverEnd is where the server's WAL ends, as SQL.
+const serverEnd = dbstate.WALEndSQL + "::text"
 
 // readSlots asks for the slot and its marker, and then for the end of the WAL: a slot
-// that is ahead of that is ahead of the server. The rows travel as JSON so that one
-// query serves servers with and without the newer columns.
+// that is ahead of that is ahead of the server.
 func (f *Facts) readSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) error {
-	var name string
-	var row []byte
-	var s Slot
-	err := sampleRows(ctx, conn, []any{&name, &row, &s.Holder, &s.Sync, &s.XminAge}, func() error {
-		found := s
-		if name == cfg.Slot {
-			f.Slot = &found
-		} else {
-			f.Marker = &found
-		}
-		return json.Unmarshal(row, &found)
-	}, `SELECT s.slot_name::text, to_jsonb(s)::text, coalesce(a.application_name, ''), coalesce(r.sync_state, ''), coalesce(age(s.catalog_xmin), 0)::int8
-		FROM pg_catalog.pg_replication_slots s LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = s.active_pid
-			LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid WHERE s.slot_name = ANY ($1)`, []string{cfg.Slot, MarkerName(cfg.Slot)})
+	slots, err := dbstate.ReadSlots(ctx, conn, cfg.Slot, MarkerName(cfg.Slot))
 	if err != nil {
-		return fmt.Errorf("look up replication slot %q: %w", cfg.Slot, err)
+		return err
 	}
+	f.Slot, f.Marker = (*Slot)(slots[cfg.Slot]), (*Slot)(slots[MarkerName(cfg.Slot)])
 	var end string
 	err = sampleRow(ctx, conn, `SELECT `+serverEnd+`, coalesce(max(l.pid), 0), coalesce(max(a.application_name), '')
 		FROM pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid

@@ -3,23 +3,20 @@ package start
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
-
-const hasIdentitySQL = discover.HasIdentitySQL
 
 // advisePublishing returns err with the statement that publishes t, preceded by what it takes
 // to keep the application's writes working.
-func (j *judge) advisePublishing(t *Table, err error, publish string) error {
+func (j *judge) advisePublishing(t *Table, err error, publish string, step repair.SetupStep) error {
 	if j.except.excludes(t) {
 		err = fmt.Errorf("publication %q excludes %s with EXCEPT; rows inserted while it is excluded never reach the slot", j.cfg.Publication, t)
-		publish = j.except.includeOutboxesSQL(j.cfg.Publication)
+		publish, step = j.except.includeOutboxesSQL(j.cfg.Publication), repair.NotBySetup
 	}
 	if t.Identity || !j.Publication.needsIdentity {
-		return configured("publication_shape", err, publish)
+		return configuredOrSetup(step, "publication_shape", err, publish)
 	}
 	err = fmt.Errorf("%w. The table has no usable replica identity, so the publication must publish only inserts; "+
 		"if other subscribers use it, give the table a primary key instead", err)
-	return configured("publication_shape", err, "ALTER PUBLICATION "+replication.Quote(j.cfg.Publication)+" SET (publish = 'insert')", publish)
+	return configured("publication_shape", err, repair.PublishOnlyInserts(j.cfg.Publication), publish)
 }

@@ -9,19 +9,20 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // readMembers finds the partitions and inheritance children of the outboxes, and removes them from
-// Tables. rowFilters has an entry for each published table.
-func (f *Facts) readMembers(ctx context.Context, conn *pgx.Conn, rowFilters map[uint32]string) error {
-	matched, tables := f.byOID(func(t *Table) bool { return t.Chosen })
-	if len(matched) == 0 {
-		return nil
+// Tables.
+func (f *Facts) readMembers(ctx context.Context, conn *pgx.Conn) error {
+	var matched []dbstate.Relation
+	_, tables := f.byOID(func(t *Table) bool { return t.Chosen })
+	for _, t := range tables {
+		matched = append(matched, t.relation)
 	}
-	outboxes, err := outboxtable.Resolve(ctx, conn, matched)
+	outboxes, err := dbstate.ResolveRelations(ctx, conn, matched)
 	if err != nil {
 		return err
 	}
@@ -29,14 +30,14 @@ func (f *Facts) readMembers(ctx context.Context, conn *pgx.Conn, rowFilters map[
 	for oid, members := range outboxes {
 		for _, m := range members {
 			nested[m.OID] = true
-			tables[oid].addMember(m, rowFilters)
+			f.addMember(tables[oid], m)
 		}
 	}
 	f.Tables = slices.DeleteFunc(f.Tables, func(t Table) bool { return nested[t.OID] })
 	return nil
 }
 
-func (t *Table) addMember(m outboxtable.Member, rowFilters map[uint32]string) {
+func (f *Facts) addMember(t *Table, m dbstate.Member) {
 	t.members = append(t.members, m.Name)
 	if m.Virtual {
 		return
@@ -46,9 +47,7 @@ func (t *Table) addMember(m outboxtable.Member, rowFilters map[uint32]string) {
 	case !m.Replicated():
 		t.Unlogged = append(t.Unlogged, Partition{Schema: m.Schema, Name: m.Table, Foreign: m.Foreign})
 	case !m.Partition:
-		child := Table{OID: m.OID, Schema: m.Schema, Name: m.Table, Kind: "r"}
-		child.Filter, child.Published = rowFilters[m.OID]
-		t.children = append(t.children, child)
+		t.children = append(t.children, f.newTable(dbstate.Relation{Name: m.Name, OID: m.OID, Kind: dbstate.Ordinary}))
 	}
 }
 
@@ -76,7 +75,8 @@ func (t *Table) unloggedMembers() error {
 }
 
 // unsentRowsAdvice follows the report of an unpublished table.
-const unsentRowsAdvice = "Without -slot.recover, rows inserted before it is added are not sent: afterwards, -verify true prints the -resend command for them"
+const unsentRowsAdvice = "Rows inserted before it is added are sent only if slot recovery covers the table; " +
+	"otherwise, -verify true afterwards prints the -resend command for them"
 
 // unfitChildren tells why the rows of an outbox's inheritance children are not streamed. A
 // publication includes only the children that existed when their parent was added.
@@ -102,7 +102,7 @@ func (j *judge) unfitChildren(t *Table) error {
 	}
 	err := fmt.Errorf("publication %q does not include %s, whose rows belong to the outbox %s by inheritance; publish each new child in the transaction that creates it. %s",
 		j.cfg.Publication, names, t, unsentRowsAdvice)
-	return j.advisePublishing(t, err, j.addMembersSQL(t))
+	return j.advisePublishing(t, err, j.addMembersSQL(t), repair.NotBySetup)
 }
 
 // addMembersSQL publishes those of an outbox and its inheritance children that are not published.

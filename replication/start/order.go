@@ -2,8 +2,8 @@ package start
 
 import (
 	"context"
-	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -14,13 +14,11 @@ func (s *Snapshot) selection(ctx context.Context, t *Table) (replication.Selecti
 	if chosen.OrderBy != "" || chosen.Position == "" {
 		return chosen, nil
 	}
-	var numbered bool
-	err := s.conn.QueryRow(ctx, `SELECT coalesce((SELECT has_table_privilege(attrelid, 'SELECT') AND pg_get_serial_sequence(attrelid::regclass::text, attname) IS NOT NULL
-		FROM pg_catalog.pg_attribute WHERE attrelid = $1 AND attname = $2), false)`, t.OID, chosen.Position).Scan(&numbered)
+	described, err := dbstate.Describe(ctx, s.conn, []dbstate.Relation{t.relation}, dbstate.Details{Position: chosen.Position})
 	if err != nil {
-		return chosen, fmt.Errorf("look up column %s of %s: %w", chosen.Position, t, err)
+		return chosen, err
 	}
-	if numbered {
+	if len(described) == 1 && described[0].Position.Meets(dbstate.ForSnapshot) {
 		return chosen.ByPosition(chosen.Position), nil
 	}
 	return chosen, nil

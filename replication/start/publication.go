@@ -8,15 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// A publication that the relay makes carries a comment. It proves a first start:
-// as long as the comment says that no slot was made yet, none can have been
-// lost, whatever happened in between.
 const (
-	commentNoSlot = "outbox-relay: no slot yet"
-	commentSlot   = "outbox-relay: read through slot "
+	commentNoSlot = dbstate.CommentNoSlot
+	commentSlot   = dbstate.CommentSlot
 )
 
 // Publication is a row of pg_publication.
@@ -31,17 +30,14 @@ type Publication struct {
 }
 
 func (f *Facts) readPublication(ctx context.Context, conn *pgx.Conn, cfg *Config) error {
-	var p Publication
-	err := sampleRow(ctx, conn, `SELECT pubinsert, pubviaroot, pg_has_role(pubowner, 'USAGE'), coalesce(obj_description(oid, 'pg_publication'), ''), age(xmin), pubupdate OR pubdelete
-		FROM pg_catalog.pg_publication WHERE pubname = $1`, cfg.Publication).
-		Scan(&p.Inserts, &p.ViaRoot, &p.Owned, &p.Comment, &p.Age, &p.needsIdentity)
-	switch {
-	case err == nil:
-		f.Publication = &p
-	case !errors.Is(err, pgx.ErrNoRows):
-		return fmt.Errorf("look up publication %q: %w", cfg.Publication, err)
+	p, err := dbstate.ReadPublication(ctx, conn, cfg.Publication)
+	if p != nil {
+		f.scope = p
+		f.Publication = &Publication{
+			Inserts: p.Inserts, ViaRoot: p.ViaRoot, Owned: p.Owned, Comment: p.Comment, Age: p.Age, needsIdentity: p.NeedsIdentity,
+		}
 	}
-	return nil
+	return err
 }
 
 func (j *judge) publication() {
@@ -65,17 +61,24 @@ func (j *judge) mayPublish() error {
 	for i := range j.Tables {
 		owned = owned && (j.Tables[i].Owned || !j.Tables[i].Chosen)
 	}
+	problem := func(reason, why string) error {
+		step := repair.Publishes
+		if j.cfg.sharded() { // which -setup does not support
+			step = repair.NotBySetup
+		}
+		return configuredOrSetup(step, reason, errors.New(missing+why), create)
+	}
 	switch {
 	case j.cfg.Autocreate == Disabled:
-		return configured("no_publication", errors.New(missing+" and -publication.autocreate.mode is disabled"), create)
+		return problem("no_publication", " and -publication.autocreate.mode is disabled")
 	case j.Standby:
-		return configured("no_publication", errors.New(missing+" and must be created on the primary"), create)
+		return problem("no_publication", " and must be created on the primary")
 	case j.Role.Super:
 		return nil
 	case j.cfg.Autocreate == AllTables:
-		return configured("privilege", errors.New(missing+", and this role has no permission to create it: FOR ALL TABLES requires a superuser"), create)
+		return problem("privilege", ", and this role has no permission to create it: FOR ALL TABLES requires a superuser")
 	case !j.Role.Create || !owned && j.cfg.Autocreate != NoTables:
-		return configured("privilege", errors.New(missing+", and this role has no permission to create it: that requires CREATE on the database and ownership of the table"), create)
+		return problem("privilege", ", and this role has no permission to create it: that requires CREATE on the database and ownership of the table")
 	}
 	return nil
 }
@@ -126,7 +129,7 @@ func commentSQL(publication, text string) string {
 
 // NoInserts refuses a publication that publishes no new row.
 func NoInserts(publication string) error {
-	return configured("publication_shape", fmt.Errorf("publication %q does not publish inserts", publication), "ALTER PUBLICATION "+replication.Quote(publication)+" SET (publish = 'insert')")
+	return configured("publication_shape", fmt.Errorf("publication %q does not publish inserts", publication), repair.PublishOnlyInserts(publication))
 }
 
 // republish are the statements that take a table's row filter and column list away, and
@@ -138,5 +141,10 @@ func (j *judge) republish(t *Table) []string {
 
 // configured is a problem of the configuration that some SQL mends.
 func configured(reason string, err error, sql ...string) error {
-	return &replication.Problem{Class: replication.Configuration, Reason: reason, Err: &replication.Remedy{Err: err, SQL: sql}}
+	return configuredOrSetup(repair.NotBySetup, reason, err, sql...)
+}
+
+// configuredOrSetup is configured for SQL that a step of -setup executes too.
+func configuredOrSetup(step repair.SetupStep, reason string, err error, sql ...string) error {
+	return &replication.Problem{Class: replication.Configuration, Reason: reason, Err: repair.SQLOrSetup(step, err, sql...)}
 }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Watch repeats the queries of Read every few seconds, and planning them costs PostgreSQL more
@@ -17,5 +17,5 @@ func sampleRow(ctx context.Context, conn *pgx.Conn, sql string, args ...any) pgx
 }
 
 func sampleRows(ctx context.Context, conn *pgx.Conn, dst []any, do func() error, sql string, args ...any) error {
-	return replication.EachRow(ctx, conn, dst, do, sql, append([]any{pgsession.Mode(conn, sql)}, args...)...)
+	return dbstate.On(conn)(ctx, dst, do, sql, args...)
 }

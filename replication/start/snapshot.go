@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -33,16 +34,21 @@ func (s *Snapshot) LSN() pglogrepl.LSN { return s.lsn }
 // a relay that streams: it takes no slot, leaves no trace, and passes poolers. The caller must
 // Close the Snapshot.
 func Again(ctx context.Context, cfg Config) (*Snapshot, error) {
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s := &Snapshot{conn: conn, chosen: cfg.Selection}
-	if err := s.again(ctx, &cfg); err != nil {
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		conn, err := cfg.Dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		s := &Snapshot{conn: conn, chosen: cfg.Selection}
+		if err = s.again(ctx, &cfg); err == nil {
+			return s, nil
+		}
 		s.Close()
-		return nil, err
+		if attempt == attempts || !errors.Is(err, dbstate.ErrRewritten) {
+			return nil, err
+		}
 	}
-	return s, nil
 }
 
 func (s *Snapshot) again(ctx context.Context, cfg *Config) error {
@@ -58,6 +64,9 @@ func (s *Snapshot) again(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	if err := replication.BeginReading(ctx, s.conn, ""); err != nil {
+		return err
+	}
+	if err := dbstate.LockUnchanged(ctx, s.conn, relationsOf(s.tables)); err != nil {
 		return err
 	}
 	s.lsn, err = s.position(ctx, cfg.Slot)
@@ -159,8 +168,12 @@ func (s *Snapshot) rows(ctx context.Context, t *Table, rel *schema.Relation, h r
 // chunkRows is how many rows make up one transaction as the Handler sees it.
 const chunkRows = 1000
 
-// plan sets Rows. What is wrong with the operator's condition shows here first.
+// plan locks the tables and sets Rows. What is wrong with the operator's condition shows here first.
+// If a table was rewritten, the snapshot stays unfinished, so the next session takes it again.
 func (s *Snapshot) plan(ctx context.Context) error {
+	if err := dbstate.LockUnchanged(ctx, s.conn, relationsOf(s.tables)); err != nil {
+		return err
+	}
 	for i := range s.tables {
 		t := &s.tables[i]
 		var plan []struct {

@@ -9,7 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -28,7 +29,8 @@ type Table struct {
 	Published    bool // under its own name
 	Filter       string
 	Partition    bool
-	columns      []string     // that the publication names; nil before 15
+	relation     dbstate.Relation
+	entry        dbstate.Entry
 	shard        shard.Filter // the row filter that this relay needs; zero if it is unsharded
 
 	Whole    *schema.Relation // with all columns, completed as Stream.Describe does it
@@ -61,43 +63,51 @@ func (t *Table) Carried() *schema.Relation {
 	return t.Whole
 }
 
-// readTables finds the outbox tables and what the publication names, and asks for more
-// about those. How many questions that takes does not depend on how many tables there are.
-func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, cfg *Config) error {
-	var t Table
-	var named bool
-	rowFilters := map[uint32]string{} // of the published tables
-	filterAndColumns := `coalesce(p.rowfilter, ''), p.attnames::text[]`
-	if f.Major() < rowFilterMajor {
-		filterAndColumns = `'', NULL::text[]`
+// newTable describes a relation as far as its name and the publication do.
+func (f *Facts) newTable(r dbstate.Relation) Table {
+	entry := f.scope.Entry(r)
+	t := Table{
+		OID: r.OID, Schema: r.Schema, Name: r.Table, Kind: string(r.Kind), Partition: r.Partition,
+		Published: entry.Coverage == dbstate.Published, Filter: entry.Filter, relation: r, entry: entry,
 	}
-	err := sampleRows(ctx, conn, []any{&t.OID, &t.Schema, &t.Name, &t.Kind, &t.Partition, &t.Published, &t.Filter, &t.columns, &named}, func() error {
-		if t.Published {
-			rowFilters[t.OID] = t.Filter
-		}
+	if r.Unlogged {
+		t.Kind = "u"
+	}
+	return t
+}
+
+func relationsOf(tables []Table) []dbstate.Relation {
+	relations := make([]dbstate.Relation, len(tables))
+	for i := range tables {
+		relations[i] = tables[i].relation
+	}
+	return relations
+}
+
+// readTables describes the outbox tables, and the others that the publication names. It waits for
+// no lock on them, and the number of queries does not depend on how many there are.
+func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, cfg *Config) error {
+	all, err := dbstate.Relations(ctx, dbstate.On(conn))
+	if err != nil {
+		return err
+	}
+	for _, r := range all {
+		t := f.newTable(r)
 		t.Chosen = cfg.Tables.Match(t.Schema, t.Name)
-		if t.Chosen || named && !cfg.Tables.None && !cfg.Tables.Excludes(t.Schema, t.Name) {
+		if t.Chosen || t.entry.Named && !cfg.Tables.None && !cfg.Tables.Excludes(t.Schema, t.Name) {
 			f.Tables = append(f.Tables, t)
 		}
-		return nil
-	}, `SELECT c.oid, n.nspname::text, c.relname::text, CASE c.relpersistence WHEN 'u' THEN 'u' ELSE c.relkind::text END, c.relispartition,
-			p.pubname IS NOT NULL, `+filterAndColumns+`, r.prrelid IS NOT NULL
-		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-			LEFT JOIN pg_catalog.pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname
-			LEFT JOIN pg_catalog.pg_publication_rel r ON r.prrelid = c.oid AND r.prpubid = (SELECT oid FROM pg_catalog.pg_publication WHERE pubname = $1)
-		WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname NOT IN ('pg_catalog', 'information_schema') AND n.nspname !~ '^pg_t(emp|oast)'
-		ORDER BY 2, 3`, cfg.Publication)
-	if err == nil {
-		err = f.readMembers(ctx, conn, rowFilters)
 	}
-	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{f.readRights, f.readColumns} {
+	err = f.readMembers(ctx, conn)
+	for _, read := range []func(context.Context, *pgx.Conn) error{f.readRights, f.readColumns} {
 		if err == nil && len(f.Tables) > 0 {
-			err = read(ctx, conn, cfg)
+			err = read(ctx, conn)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("look up the outbox table: %w", err)
 	}
+	f.findExcepted(all)
 	return nil
 }
 
@@ -113,28 +123,20 @@ func (f *Facts) byOID(which func(*Table) bool) (oids []uint32, tables map[uint32
 }
 
 // readRights asks what the role may do and what the tables may publish.
-func (f *Facts) readRights(ctx context.Context, conn *pgx.Conn, _ *Config) error {
-	all, tables := f.byOID(func(*Table) bool { return true })
-	var t Table
-	var identity string
-	err := sampleRows(ctx, conn, []any{&t.OID, &t.Owned, &t.Usage, &t.Select, &identity, &t.Identity}, func() error {
-		at := tables[t.OID]
-		at.Owned, at.Usage, at.Select, at.Identity = t.Owned, t.Usage, t.Select, t.Identity
-		at.Whole = &schema.Relation{OID: t.OID, Namespace: at.Schema, Name: at.Name, ReplicaIdentity: identity[0]}
-		return nil
-	}, `SELECT c.oid, pg_has_role(c.relowner, 'USAGE'), has_schema_privilege(c.relnamespace, 'USAGE'), has_table_privilege(c.oid, 'SELECT'), c.relreplident::text,
-			`+hasIdentitySQL+`
-		FROM pg_catalog.pg_class c WHERE c.oid = ANY ($1)`, all)
+func (f *Facts) readRights(ctx context.Context, conn *pgx.Conn) error {
+	_, tables := f.byOID(func(*Table) bool { return true })
+	described, err := dbstate.Describe(ctx, conn, relationsOf(f.Tables), dbstate.Details{Identity: true})
+	for _, d := range described {
+		t := tables[d.OID]
+		t.Owned, t.Usage, t.Select, t.Identity = d.Owned, d.Usage, d.Select, d.HasIdentity
+		t.Whole = &schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Name, ReplicaIdentity: d.ReplicaIdentity}
+	}
 	f.Tables = slices.DeleteFunc(f.Tables, func(t Table) bool { return t.Whole == nil })
 	return err
 }
 
-// generatedMajor is the first version whose stream may carry generated columns. Before it the
-// publication's list may have them all the same.
-const generatedMajor = 18
-
 // readColumns asks which columns there are, and tells which of them the stream carries.
-func (f *Facts) readColumns(ctx context.Context, conn *pgx.Conn, _ *Config) error {
+func (f *Facts) readColumns(ctx context.Context, conn *pgx.Conn) error {
 	oids, tables := f.byOID(func(t *Table) bool {
 		if t.Published {
 			t.Relation = &schema.Relation{}
@@ -144,10 +146,7 @@ func (f *Facts) readColumns(ctx context.Context, conn *pgx.Conn, _ *Config) erro
 	})
 	err := replication.EachColumn(ctx, conn, oids, func(a replication.Attribute) {
 		t := tables[a.Table]
-		carried := t.columns == nil || slices.Contains(t.columns, a.Name)
-		if a.Generated {
-			carried = carried && t.columns != nil && f.Major() >= generatedMajor
-		}
+		carried := t.entry.Carries(a)
 		if carried || !a.Generated {
 			t.Whole.Columns = append(t.Whole.Columns, a.Column)
 		}
@@ -264,18 +263,17 @@ func (j *judge) unfit(t *Table) error {
 	if len(t.Unlogged) > 0 {
 		return t.unloggedMembers()
 	}
-	p, alter := j.Publication, "ALTER PUBLICATION "+replication.Quote(j.cfg.Publication)+" "
-	switch {
+	switch p := j.Publication; {
 	case p == nil:
 		return nil // it will be made for the table
 	case t.Kind == "p" && !p.ViaRoot:
 		return configured("publication_shape", fmt.Errorf("%s is partitioned, and publication %q sends its rows under the names of the partitions; "+
-			"to relay only some partitions, list them in table.include.list", t, j.cfg.Publication), alter+"SET (publish_via_partition_root = true)")
+			"to relay only some partitions, list them in table.include.list", t, j.cfg.Publication), repair.PublishViaRoot(j.cfg.Publication))
 	case !t.Published && t.Partition && p.ViaRoot:
 		return j.advisePublishing(t, fmt.Errorf("publication %q does not include partition %s under its own name; list the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
-			j.replaceParentsSQL())
+			j.replaceParentsSQL(), repair.NotBySetup)
 	case !t.Published:
-		return j.advisePublishing(t, fmt.Errorf("publication %q does not include %s. %s", j.cfg.Publication, t, unsentRowsAdvice), j.addMembersSQL(t))
+		return j.advisePublishing(t, fmt.Errorf("publication %q does not include %s. %s", j.cfg.Publication, t, unsentRowsAdvice), j.addMembersSQL(t), repair.Publishes)
 	}
 	return cmp.Or(j.filtered(t), j.unfitChildren(t))
 }
@@ -297,14 +295,14 @@ func (j *judge) readable() error {
 	for i := range j.Tables {
 		t := &j.Tables[i]
 		if t.Chosen && !t.Usage {
-			grants = append(grants, "GRANT USAGE ON SCHEMA "+replication.Quote(t.Schema)+" TO "+replication.Quote(j.Role.Name))
+			grants = append(grants, repair.GrantSchema(t.Schema, j.Role.Name))
 		}
 		if t.Chosen && !t.Select {
-			grants = append(grants, "GRANT SELECT ON "+t.quoted()+" TO "+replication.Quote(j.Role.Name))
+			grants = append(grants, repair.GrantTable("SELECT", t.quoted(), j.Role.Name))
 		}
 	}
 	if len(grants) == 0 {
 		return nil
 	}
-	return configured("privilege", errors.New("this role has no permission to read the outbox table"), grants...)
+	return configuredOrSetup(repair.PreparesTable, "privilege", errors.New("this role has no permission to read the outbox table"), grants...)
 }

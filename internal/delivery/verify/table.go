@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -77,19 +77,19 @@ func findTimeColumn(rel *schema.Relation, named string) (string, error) {
 	return "", nil
 }
 
-// orderFactsSQL asks whether a column is numbered by an uncached sequence, and whether xmin is
-// unreliable because rows were updated. A standby has no statistics about updates.
-var orderFactsSQL = `SELECT
-	EXISTS (SELECT FROM pg_catalog.pg_attribute a
-		JOIN pg_catalog.pg_depend d ON d.refobjid = a.attrelid AND d.refobjsubid = a.attnum AND d.classid = 'pg_catalog.pg_class'::regclass
-		JOIN pg_catalog.pg_sequence s ON s.seqrelid = d.objid
-		WHERE a.attrelid = $1::oid AND a.attname = $2 AND a.atttypid = ANY ('{int2,int4,int8}'::regtype[]) AND s.seqcache = 1 AND s.seqincrement = 1),
-	pg_is_in_recovery() OR EXISTS (SELECT FROM ` + outboxtable.MembersSQL("ARRAY[$1::oid]") + ` m WHERE pg_stat_get_tuples_updated(m.member) > 0)`
+// updatedSQL asks whether xmin is unreliable because rows were updated. A standby has no statistics about updates.
+var updatedSQL = `SELECT pg_is_in_recovery()
+	OR EXISTS (SELECT FROM ` + dbstate.MembersSQL("ARRAY[$1::oid]") + ` m WHERE pg_stat_get_tuples_updated(m.member) > 0)`
 
 // findOrder sets Order and PositionColumn.
 func (t *Table) findOrder(ctx context.Context, conn *pgx.Conn, oid uint32, position string) error {
-	var numbered, updated bool
-	if err := conn.QueryRow(ctx, orderFactsSQL, oid, position).Scan(&numbered, &updated); err != nil {
+	described, err := dbstate.Describe(ctx, conn, []dbstate.Relation{{OID: oid}}, dbstate.Details{Position: position})
+	if err != nil {
+		return err
+	}
+	numbered := len(described) == 1 && described[0].Position.Meets(dbstate.ForVerify)
+	var updated bool
+	if err := conn.QueryRow(ctx, updatedSQL, oid).Scan(&updated); err != nil {
 		return fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
 	if numbered {
