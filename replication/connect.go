@@ -157,8 +157,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	hint := connectHint(config, err)
 	err = fmt.Errorf("connect to PostgreSQL as %s, database %s: %w", config.User, cmp.Or(config.Database, config.User), attempts{err})
 	if Reason(err) == "privilege" {
-		return &Remedy{Err: err, SQL: []string{"ALTER ROLE " + Quote(config.User) + " REPLICATION"},
-			Then: "restart the relay (on a managed service, grant its replication role instead)"}
+		return deniedLogin(config, err)
 	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/shard"
 )
 
@@ -37,8 +38,11 @@ func ParseShardFilter(text string) (ShardFilter, bool) { return shard.ParseFilte
 //
 // Deprecated: Use start.Facts.Tables.
 func (s *Stream) NameNow(ctx context.Context, oid uint32) (namespace, name string, err error) {
-	err = s.queryCatalog(ctx, []any{&namespace, &name}, `SELECT n.nspname::text, c.relname::text
-		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1`, oid)
+	err = s.queryCatalog(ctx, func(ctx context.Context) error {
+		table, _, err := dbstate.Lookup(ctx, s.sql, oid)
+		namespace, name = table.Schema, table.Table
+		return err
+	})
 	return namespace, name, err
 }
 
@@ -47,21 +51,28 @@ func (s *Stream) NameNow(ctx context.Context, oid uint32) (namespace, name strin
 //
 // Deprecated: Use start.Facts.Tables.
 func (s *Stream) NamedByPublication(ctx context.Context, oid uint32) (named bool, err error) {
-	err = s.queryCatalog(ctx, []any{&named}, `SELECT
-			EXISTS (SELECT FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid
-				AND (r.prrelid = $2 OR r.prrelid IN (SELECT pg_catalog.pg_partition_ancestors($2))))
-			OR NOT p.puballtables AND NOT EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid = $2)
-		FROM pg_catalog.pg_publication p WHERE p.pubname = $1`, s.cfg.Publication, oid)
+	err = s.queryCatalog(ctx, func(ctx context.Context) error {
+		_, _, err := dbstate.Lookup(ctx, s.sql, oid)
+		dropped := errors.Is(err, pgx.ErrNoRows)
+		if err != nil && !dropped {
+			return err
+		}
+		return s.sql.QueryRow(ctx, `SELECT
+				EXISTS (SELECT FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid
+					AND (r.prrelid = $2 OR r.prrelid IN (SELECT pg_catalog.pg_partition_ancestors($2))))
+				OR NOT p.puballtables AND $3
+			FROM pg_catalog.pg_publication p WHERE p.pubname = $1`, s.cfg.Publication, oid, dropped).Scan(&named)
+	})
 	return named, err
 }
 
-// queryCatalog scans one row. It leaves dst unchanged if there is none.
-func (s *Stream) queryCatalog(ctx context.Context, dst []any, sql string, args ...any) error {
+// queryCatalog runs a query on s.sql. It is no error if that finds no row.
+func (s *Stream) queryCatalog(ctx context.Context, query func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	err := s.dial(ctx)
 	if err == nil {
-		err = s.sql.QueryRow(ctx, sql, args...).Scan(dst...)
+		err = query(ctx)
 	}
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		s.closeSQL()

@@ -13,9 +13,14 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
-const atLeastOnceAdvice = "\nTo deliver at least once instead, start with an empty value:\n\t-transactional.id="
+const (
+	atLeastOnceIntro  = "\nTo deliver at least once instead, start with an empty value"
+	atLeastOnceOption = "-transactional.id="
+	atLeastOnceAdvice = atLeastOnceIntro + ":\n\t" + atLeastOnceOption
+)
 
 var errNoTransactions = errors.New("does not support transactions (it lists no AddPartitionsToTxn or EndTxn, like the Standard tier of Azure Event Hubs)")
 
@@ -35,7 +40,8 @@ type transactionAccess struct {
 // inspectTransactions changes nothing and fences nobody, so it is safe beside a running relay.
 func (c *conn) inspectTransactions(cfg *Config, txn Transactions) (*transactionAccess, error) {
 	if !c.versions.hasTransactions() {
-		return nil, &ConfigError{Option: "transactional.id", Err: fmt.Errorf("broker %s %w.%s", c.addr, errNoTransactions, atLeastOnceAdvice)}
+		return nil, &ConfigError{Option: "transactional.id", Err: repair.Command(
+			fmt.Errorf("broker %s %w.%s", c.addr, errNoTransactions, atLeastOnceIntro), atLeastOnceOption)}
 	}
 	name := txn.ReceiptsTopic()
 	req := sarama.NewMetadataRequest(protocol, []string{name})

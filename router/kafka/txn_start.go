@@ -11,6 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
 	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // receiptsPartition is the only partition in use, so that receipts have one order.
@@ -127,7 +128,8 @@ func (made creation) receiptsError(topic string) error {
 	if made.code == sarama.ErrNoError || made.code == sarama.ErrTopicAlreadyExists {
 		return nil
 	}
-	err := fmt.Errorf("cannot create the receipts topic: %s: %s; create it, without any setting that the cluster rejects:\n\t%s", codeName(made.code), made.text, createReceiptsCommand(topic))
+	err := repair.Command(fmt.Errorf("cannot create the receipts topic: %s: %s; create it, without any setting that the cluster rejects",
+		codeName(made.code), made.text), createReceiptsCommand(topic))
 	if creationBarred(made.code) {
 		return &ConfigError{Option: "transactional.id", Err: err}
 	}

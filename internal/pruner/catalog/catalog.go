@@ -2,8 +2,7 @@
 // partitions. It changes nothing but a slot's stamp (Stamp). Most questions are statements of their own, because the order in
 // which they are answered is a part of the proof.
 //
-// Errors that only a person or another configuration can mend are replication.Problems; the others may pass. What is to be
-// run against one comes last in its text, behind "run:", and is SQL that can be pasted as it is.
+// Errors that only a person or another configuration can mend are replication.Problems; the others may pass.
 package catalog
 
 import (

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -31,7 +31,7 @@ type child struct {
 	schema uint32
 }
 
-// layoutSQL walks down from each table to its members, like outboxtable.MembersSQL, and records the catalog rows on the way.
+// layoutSQL walks down from each table to its members, like dbstate.MembersSQL, and records the catalog rows on the way.
 //
 // A relation has been a partition since its creation if an inherited column's row in pg_attribute comes from the
 // command that wrote the system columns: ATTACH and DETACH rewrite the former, and nothing rewrites the latter.
@@ -108,8 +108,10 @@ func checkLogged(name replication.Name, kind string) error {
 	case "fp":
 		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
 	case "ru":
-		return replication.Configuration.Problem("table_kind", "%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; send them with outbox-relay -resend after you run:\n\t%s;",
-			name, repair.WithLockTimeout("ALTER TABLE "+name.SQL()+" SET LOGGED"))
+		return replication.Configuration.Problem("table_kind", "%w", repair.SQL(
+			fmt.Errorf("%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; "+
+				"send them with outbox-relay -resend once it is logged", name),
+			repair.SetLogged(name.SQL())))
 	}
 	return replication.Configuration.Problem("table_kind", "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
 }

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 
@@ -73,30 +72,6 @@ func (p Progress) checkTable(ctx context.Context, conn *pgx.Conn) (exists bool, 
 		return true, replication.Configuration.Problem("privilege", "permission denied for progress table %s: %w", p.Table, denied)
 	}
 	return access.Exists, nil
-}
-
-// CheckPositions fails unless this role can read the table's sequence and all of its rows.
-func (p Progress) CheckPositions(ctx context.Context, conn *pgx.Conn, t *Table) error {
-	var sequence string
-	var readable bool
-	err := conn.QueryRow(ctx, `SELECT s, has_sequence_privilege(s, 'SELECT')
-		FROM pg_catalog.pg_attribute, pg_get_serial_sequence($3, attname) s
-		WHERE attrelid = $1 AND attname = $2 AND s IS NOT NULL`, t.OID, p.Column, t.SQL()).Scan(&sequence, &readable)
-	role := replication.Quote(conn.Config().User)
-	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return replication.Configuration.Problem("progress",
-			"table %s has no serial or identity column %q; set -table.field.position as in the relay", t.Name, p.Column)
-	case err != nil:
-		return fmt.Errorf("look up the sequence of %s: %w", t.Name, err)
-	case !readable:
-		return replication.Configuration.Problem("privilege",
-			"permission denied for the position sequence of %s; run:\n\tGRANT SELECT ON SEQUENCE %s TO %s;", t.Name, sequence, role)
-	case t.RowSecurity:
-		return replication.Configuration.Problem("privilege",
-			"row-level security may hide undelivered rows of %s from this role; run:\n\tALTER ROLE %s BYPASSRLS;", t.Name, role)
-	}
-	return nil
 }
 
 // ReasonUntrusted is the reason of an error for progress that does not fit the table's numbering.

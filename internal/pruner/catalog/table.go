@@ -3,11 +3,14 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -19,16 +22,11 @@ type Relation struct {
 
 // ListRelations returns the database's tables, views and foreign tables, ordered by name.
 func ListRelations(ctx context.Context, conn *pgx.Conn) (all []Relation, err error) {
-	var r Relation
-	err = replication.EachRow(ctx, conn, []any{&r.OID, &r.Schema, &r.Table}, func() error {
-		all = append(all, r)
-		return nil
-	}, `SELECT c.oid, n.nspname::text, c.relname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY n.nspname, c.relname`)
-	if err != nil {
-		return nil, fmt.Errorf("list the tables: %w", err)
+	relations, err := dbstate.Relations(ctx, dbstate.On(conn))
+	for _, r := range relations {
+		all = append(all, Relation{Name: r.Name, OID: r.OID})
 	}
-	return all, nil
+	return all, err
 }
 
 // Table is a table that is pruned.
@@ -42,9 +40,7 @@ type Table struct {
 	HasPosition bool
 	HasPayload  bool
 
-	granted bool
-	hidden  bool // row-level security without a policy hides every row
-
+	state    *dbstate.Table
 	numbered *cursor.Table // see Progress.Describe
 }
 
@@ -54,42 +50,60 @@ type Columns struct {
 	Payload  string
 }
 
-const tablesSQL = `SELECT c.oid, n.nspname::text, c.relname::text, c.relkind IN ('r', 'p'), c.relkind = 'p',
-		pg_catalog.pg_get_userbyid(c.relowner)::text, pg_catalog.pg_has_role(c.relowner, 'MEMBER'), row_security_active(c.oid),
-		EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $2::name AND atttypid = ANY ('{int2,int4,int8}'::regtype[])),
-		EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $3::name),
-		coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND has_table_privilege(c.oid, 'DELETE'), false),
-		row_security_active(c.oid) AND NOT EXISTS (SELECT FROM pg_catalog.pg_policy WHERE polrelid = c.oid)
-	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = ANY ($1)`
-
 // ReadTables describes those of the relations that still exist, by OID.
 func ReadTables(ctx context.Context, conn *pgx.Conn, oids []uint32, columns Columns) (map[uint32]*Table, error) {
-	tables := make(map[uint32]*Table, len(oids))
-	var t Table
-	err := replication.EachRow(ctx, conn, []any{
-		&t.OID, &t.Schema, &t.Table, &t.IsTable, &t.Partitioned, &t.Owner, &t.OwnerMember, &t.RowSecurity,
-		&t.HasPosition, &t.HasPayload, &t.granted, &t.hidden,
-	}, func() error {
-		tables[t.OID] = new(t)
-		return nil
-	}, tablesSQL, oids, columns.Position, columns.Payload)
-	if err != nil {
-		return nil, fmt.Errorf("look up the tables: %w", err)
+	relations := make([]dbstate.Relation, len(oids))
+	for i, oid := range oids {
+		relations[i].OID = oid
 	}
-	return tables, nil
+	described, err := dbstate.Describe(ctx, conn, relations, dbstate.Details{Position: columns.Position, Access: true, Columns: true})
+	tables := make(map[uint32]*Table, len(described))
+	for _, t := range described {
+		tables[t.OID] = &Table{
+			Relation:    Relation{Name: t.Name, OID: t.OID},
+			IsTable:     t.IsTable(),
+			Partitioned: t.Kind == dbstate.Partitioned,
+			Owner:       t.Access.Owner,
+			OwnerMember: t.Access.OwnerMember,
+			RowSecurity: t.RowSecurity,
+			HasPosition: t.Position.Meets(dbstate.ForPruning),
+			HasPayload:  slices.Contains(t.Columns, columns.Payload),
+			state:       t,
+		}
+	}
+	return tables, err
 }
 
 // Check fails unless role, which has read the table's description, can prune it.
 func (t *Table) Check(role string) error {
-	switch {
+	switch s := t.state; {
 	case !t.IsTable:
 		return replication.Configuration.Problem("table_kind", "%s is not a table", t.Name)
-	case !t.granted:
-		return replication.Configuration.Problem("privilege", "permission denied to prune %s; run:\n%s;",
-			t.Name, install.GrantSQL(install.TablePrivileges, t.Name, role))
-	case t.hidden:
-		return replication.Configuration.Problem("privilege",
-			"row-level security hides all rows of %s from this role; run:\n\tALTER ROLE %s BYPASSRLS;", t.Name, replication.Quote(role))
+	case !s.Usage || !s.Select || !s.Access.Delete:
+		return denied(fmt.Errorf("permission denied to prune %s", t.Name),
+			repair.GrantSchema(t.Schema, role), repair.GrantTable(install.TablePrivileges, t.SQL(), role))
+	case s.RowSecurity && !s.Access.HasPolicy:
+		return denied(fmt.Errorf("row-level security hides all rows of %s from this role", t.Name), repair.BypassRLS(role))
 	}
 	return nil
+}
+
+// CheckPositions fails unless role can read the table's sequence and all of its rows.
+func (t *Table) CheckPositions(role string) error {
+	position := &t.state.Position
+	switch defects := position.Check(dbstate.ForProof); {
+	case slices.Contains(defects, dbstate.Unreadable):
+		return denied(fmt.Errorf("permission denied for the position sequence of %s", t.Name),
+			repair.GrantSequence(install.SequencePrivileges, position.Sequence, role))
+	case len(defects) > 0:
+		return replication.Configuration.Problem("progress",
+			"table %s has no serial or identity column %q; set -table.field.position as in the relay", t.Name, position.Column)
+	case t.RowSecurity:
+		return denied(fmt.Errorf("row-level security may hide undelivered rows of %s from this role", t.Name), repair.BypassRLS(role))
+	}
+	return nil
+}
+
+func denied(cause error, statements ...string) error {
+	return replication.Configuration.Problem("privilege", "%w", repair.SQL(cause, statements...))
 }

@@ -3,10 +3,10 @@ package prune
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -94,8 +94,8 @@ func (s *session) checkStatePrivileges(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("look up the privileges on %s: %w", s.cfg.State, err)
 	case !granted:
-		return replication.Configuration.Problem("state", "permission denied to write the pruner's state in %s; run:\n%s;",
-			s.cfg.State, install.GrantSQL(install.StatePrivileges, s.cfg.State, s.conn.Config().User))
+		return replication.Configuration.Problem("state", "%w",
+			repair.SQL(fmt.Errorf("permission denied to write the pruner's state in %s", s.cfg.State), s.stateGrants()...))
 	}
 	return nil
 }
@@ -106,7 +106,9 @@ func (s *session) checkOptionalGrants(ctx context.Context, found *findings) {
 		err := s.transact(ctx, func(ctx context.Context) error { return s.conn.QueryRow(ctx, "SELECT "+grant.HeldSQL).Scan(&held) })
 		found.fail(checkPrivileges, err)
 		if err == nil && !held {
-			found.add(checkPrivileges, report.Warning, "an optional privilege is missing; it "+grant.Purpose+"; run:\n"+grant.SQL+";")
+			found.append(report.Finding{
+				Check: checkPrivileges, Level: report.Warning, Message: "an optional privilege is missing; it " + grant.Purpose, Repair: grant.SQL,
+			})
 		}
 	}
 }
@@ -124,22 +126,20 @@ func (f *findings) add(check string, level report.Level, text string) {
 // fail adds an error, unless it is nil.
 func (f *findings) fail(check string, err error) {
 	if err != nil {
-		f.append(report.Finding{Check: check, Level: report.Error, Message: err.Error(), Code: daemon.Code(err)})
+		f.append(report.Failure(check, err, daemon.Code(err)))
 	}
 }
 
-// append separates the SQL that ends a message as its repair.
 func (f *findings) append(finding report.Finding) {
-	if f.seen[finding.Message] {
+	if f.seen[finding.Message+finding.Repair] {
 		return
 	}
 	if f.seen == nil {
 		f.seen = map[string]bool{}
 	}
-	f.seen[finding.Message] = true
-	if message, sql, ok := strings.Cut(finding.Message, " run:\n"); ok {
-		finding.Message = strings.TrimRight(strings.TrimSuffix(message, " or"), ";,")
-		finding.Repair = strings.ReplaceAll(sql, "\t", "")
+	f.seen[finding.Message+finding.Repair] = true
+	if finding.Repair != "" { // which is always SQL
+		finding.Repair += ";"
 	}
 	f.Checks, f.ExitCode = append(f.Checks, finding), max(f.ExitCode, finding.Code)
 }

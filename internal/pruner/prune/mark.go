@@ -79,7 +79,7 @@ func (r *round) collectEvidence(ctx context.Context) error {
 		if s.evidence, err = s.collect(before); err != nil || len(s.progress) == 0 {
 			return err
 		}
-		return s.transact(ctx, func(ctx context.Context) error { return s.cfg.Progress.CheckPositions(ctx, s.conn, s.table) })
+		return s.table.CheckPositions(s.conn.Config().User)
 	})
 	unlisted, err := query(ctx, &r.session, func(ctx context.Context, conn *pgx.Conn) (*catalog.Unlisted, error) {
 		return catalog.ReadUnlisted(ctx, conn, r.cfg.names())

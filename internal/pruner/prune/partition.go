@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -117,9 +117,10 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition, l
 func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kept bool) {
 	detach := "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
 	if part.DetachPending {
-		s.deferPartition(replication.Human.Problem("partition", "cannot %s partition %s: a DETACH PARTITION CONCURRENTLY has not finished; "+
-			"if it was interrupted, make the partition a separate table, which the pruner leaves to you; run:\n\t%s;",
-			s.cfg.Partitions, part, repair.WithLockTimeout(detach+" FINALIZE")))
+		s.deferPartition(replication.Human.Problem("partition", "%w", repair.SQL(
+			fmt.Errorf("cannot %s partition %s: a DETACH PARTITION CONCURRENTLY has not finished; "+
+				"if it was interrupted, make the partition a separate table, which the pruner leaves to you", s.cfg.Partitions, part),
+			repair.WithLockTimeout(detach+" FINALIZE"))))
 		return false
 	}
 	attemptWith := func(inspect inspection, remove string) error {

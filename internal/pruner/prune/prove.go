@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -73,8 +74,10 @@ func (s *pass) checkWraparound(ctx context.Context) error {
 		return fmt.Errorf("check %s for transaction ID wraparound: %w", s.table.Name, err)
 	}
 	if found {
-		return replication.Human.Problem("ancient", "cannot prune %s: it has rows older than 2^31 transactions, which wraparound makes look recent; "+
-			"if they were delivered, run:\n\tDELETE FROM %s WHERE %s;", s.table.Name, s.table.SQL(), proof.OutOfReach)
+		return replication.Human.Problem("ancient", "%w", repair.SQL(
+			fmt.Errorf("cannot prune %s: it has rows older than 2^31 transactions, which wraparound makes look recent; "+
+				"delete them only if they were delivered", s.table.Name),
+			"DELETE FROM "+s.table.SQL()+" WHERE "+proof.OutOfReach))
 	}
 	s.ledger.Checked = s.ledger.Newest
 	return nil

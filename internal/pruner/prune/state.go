@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -27,9 +28,9 @@ func (s *pass) loadLedger(ctx context.Context) error {
 		return s.stateError("read", err)
 	}
 	if err := json.Unmarshal(text, s.ledger); err != nil {
-		return replication.Human.Problem("state", "the pruner's state for %s is invalid: %w; "+
-			"to start over, which keeps all existing rows (see -assume.relayed.before), run:\n\tDELETE FROM %s WHERE name = %s;",
-			s.table, err, state, replication.Literal(s.table.String()))
+		return replication.Human.Problem("state", "%w", repair.SQL(
+			fmt.Errorf("the pruner's state for %s is invalid: %w; starting over keeps all existing rows (see -assume.relayed.before)", s.table, err),
+			"DELETE FROM "+state+" WHERE name = "+replication.Literal(s.table.String())))
 	}
 	return nil
 }
@@ -50,15 +51,22 @@ func (s *pass) saveLedger(ctx context.Context) error {
 	return nil
 }
 
+func (s *session) stateGrants() []string {
+	role := s.conn.Config().User
+	return []string{repair.GrantSchema(s.cfg.State.Schema, role), repair.GrantTable(install.StatePrivileges, s.cfg.State.SQL(), role)}
+}
+
 // stateError adds what to do about a missing table or privilege.
 func (s *pass) stateError(do string, err error) error {
 	err = fmt.Errorf("%s the pruner's state in %s: %w", do, s.cfg.State, err)
-	grant := install.GrantSQL(install.StatePrivileges, s.cfg.State, s.conn.Config().User)
+	grants := s.stateGrants()
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
-		return replication.Configuration.Problem("state", "%w; set -state.table, run outbox-relay with -setup, or run:\n%s;\n%s;", err, install.CreateStateSQL(s.cfg.State), grant)
+		return replication.Configuration.Problem("state", "%w", repair.SQL(
+			fmt.Errorf("%w; set -state.table, run outbox-relay with -setup, or create the table", err),
+			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case hasCode(err, "42501"): // insufficient_privilege
-		return replication.Configuration.Problem("state", "%w; run:\n%s;", err, grant)
+		return replication.Configuration.Problem("state", "%w", repair.SQL(err, grants...))
 	}
 	return err
 }

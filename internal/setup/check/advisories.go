@@ -3,19 +3,17 @@ package check
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
@@ -35,53 +33,34 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 	if filter.None {
 		return nil
 	}
-	all, err := discover.Tables(ctx, conn)
+	selection, err := dbstate.Select(ctx, conn, filter, n.Polling.Progress)
 	if err != nil {
 		return err
 	}
-	var selected, others []discover.Table
-	for _, t := range all {
-		switch {
-		case t.Name == n.Polling.Progress || filter.Excludes(t.Schema, t.Table):
-		case filter.Match(t.Schema, t.Table):
-			selected = append(selected, t)
-		default:
-			others = append(others, t)
-		}
-	}
-	if others, err = withoutMembers(ctx, conn, others, selected); err != nil {
-		return err
-	}
-	for _, t := range selected {
+	for _, t := range selection.Selected {
 		if err := n.largeObjectPayload(ctx, conn, t); err != nil {
 			return err
 		}
 	}
-	for _, t := range discover.Candidates(others) {
-		if n.DefaultTables && len(selected) > 0 && t.Likelihood == discover.Likely {
-			n.warn("other_table", "", "%s also looks like an outbox, but only the default %s is relayed; set -table.include.list to choose", t, selected[0])
-		}
-	}
-	return n.suggest(ctx, conn, selected, others)
+	return errors.Join(n.overlooked(ctx, conn, selection), n.headers(ctx, conn, selection.Selected),
+		n.suggest(ctx, conn, selection.Selected, selection.Others))
 }
 
-// withoutMembers removes the tables whose rows belong to one of the outboxes.
-func withoutMembers(ctx context.Context, conn *pgx.Conn, tables, outboxes []discover.Table) ([]discover.Table, error) {
-	oids := make([]uint32, len(outboxes))
-	for i, t := range outboxes {
-		oids[i] = t.OID
-	}
-	resolved, err := outboxtable.Resolve(ctx, conn, oids)
-	isMember := map[uint32]bool{}
-	for _, members := range resolved {
-		for _, m := range members {
-			isMember[m.OID] = true
+func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstate.Selection) error {
+	tables, err := selection.Overlooked(ctx, conn, n.DefaultTables)
+	for _, t := range tables {
+		if n.DefaultTables {
+			n.warn("other_table", "", "%s also looks like an outbox, but only the default %s is relayed; set -table.include.list to choose",
+				t, selection.Selected[0])
+		} else {
+			n.warn("other_table", "", "%s also looks like an outbox, but is not relayed; if the application writes events to it, "+
+				"add %s to -table.include.list", t, dbstate.Pattern(t.Name))
 		}
 	}
-	return slices.DeleteFunc(tables, func(t discover.Table) bool { return isMember[t.OID] }), err
+	return err
 }
 
-func (n *notes) largeObjectPayload(ctx context.Context, conn *pgx.Conn, t discover.Table) error {
+func (n *notes) largeObjectPayload(ctx context.Context, conn *pgx.Conn, t dbstate.RankedTable) error {
 	var isOID bool
 	column := n.RouterOptions.EventPayload
 	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid

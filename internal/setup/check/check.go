@@ -6,9 +6,7 @@ package check
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,8 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/setup/report"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -48,18 +45,30 @@ func Run(ctx context.Context, c Config) Report {
 	c.Replication.Routable = c.Routable
 	database, cluster := notes{Config: &c, side: "postgresql."}, notes{Config: &c, side: "kafka."}
 	var both sync.WaitGroup
-	both.Go(func() {
-		database.postgres(ctx)
-		if database.connected {
-			database.advisories(ctx)
-			database.mergeRepairs()
-		}
-	})
+	both.Go(func() { database.database(ctx) })
 	both.Go(func() { cluster.brokers(ctx) })
 	both.Wait()
 	cluster.schemas(ctx, database.records)
 	// A start stops at the database's first error, and before it asks the brokers.
 	return Report{ExitCode: cmp.Or(first(database.found), gravest(cluster.found)), Checks: slices.Concat(database.found, cluster.found)}
+}
+
+// Database is the part of Run that needs neither Kafka nor the schema registry.
+func Database(ctx context.Context, c Config) Report {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	c.Replication.Routable = c.Routable
+	n := notes{Config: &c, side: "postgresql."}
+	n.database(ctx)
+	return Report{ExitCode: first(n.found), Checks: n.found}
+}
+
+func (n *notes) database(ctx context.Context) {
+	n.postgres(ctx)
+	if n.connected {
+		n.advisories(ctx)
+		n.mergeRepairs()
+	}
 }
 
 func first(found []Finding) int {
@@ -101,25 +110,21 @@ type notes struct {
 	found   []Finding
 	records []router.Record // with the schemas of the tables
 
-	connected bool // to PostgreSQL
+	connected bool            // to PostgreSQL
+	switching bool            // the relay would poll until it can stream
+	obstacles []start.Problem // that keep it polling
 	state     source.State
 	facts     *start.Facts // nil unless replication was checked
 }
 
 func (n *notes) add(f Finding) {
 	f.Check = n.side + f.Check
-	if message, commands, ok := strings.Cut(f.Message, ":\n\t"); ok && f.Repair == "" && isCommand.MatchString(commands) {
-		f.Message, f.Repair = strings.TrimSuffix(message, "; run"), strings.ReplaceAll(commands, "\n\t", "\n")
-	}
 	f.Message = oneLine(f.Message)
 	if n.lenient && f.Level == Error {
 		f.Level, f.Code = Warning, 0
 	}
 	n.found = append(n.found, f)
 }
-
-// isCommand matches suggested commands at the end of an error, but not pgx's indented list of connection attempts.
-var isCommand = regexp.MustCompile(`^(outbox-relay |kafka-\S+\.sh |-[a-z]|[A-Z]{2,} ).*(\n\t.*)*$`)
 
 // oneLine joins the lines of a message: pgx tells every attempt, and some of them alike.
 func oneLine(text string) string {
@@ -136,27 +141,17 @@ func (n *notes) ok(check, format string, args ...any) {
 
 // warn is for what works, but not as it should. repair may be empty.
 func (n *notes) warn(check, repair, format string, args ...any) {
-	f := Finding{Check: check, Level: Warning, Message: fmt.Sprintf(format, args...), Repair: repair}
-	if strings.HasPrefix(repair, alterSystem) { // which allows no other statement beside it
-		f.Then = "SELECT pg_reload_conf()"
-	}
-	n.add(f)
+	n.add(Finding{Check: check, Level: Warning, Message: fmt.Sprintf(format, args...), Repair: repair})
 }
 
 // fail records an error, or each of those that are joined in it. Their remedy is fallback,
 // unless they have their own.
 func (n *notes) fail(check string, err error, fallback ...string) {
 	for _, e := range daemon.Apart(err) {
-		f := Finding{Check: check, Level: Error, Message: e.Error(), Code: relay.ExitCode(err), Repair: strings.Join(fallback, "")}
-		var mend *replication.Remedy
-		if errors.As(e, &mend) {
-			f.Message, f.Repair, f.Then = mend.Err.Error(), strings.Join(mend.SQL, "; "), mend.Then
-			if f.Repair == "" {
-				f.Repair = mend.Start
-			}
-		}
-		if needed, ok := errors.AsType[*repair.Setup](e); ok {
-			f.Message, f.Repair = needed.Err.Error(), n.setupFor(needed)
+		f := report.Failure(check, e, relay.ExitCode(err))
+		f.Repair = cmp.Or(f.Repair, strings.Join(fallback, ""))
+		if f.Setup != nil {
+			f.Repair = n.setupFor(f.Setup)
 		}
 		n.add(f)
 	}

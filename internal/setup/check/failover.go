@@ -3,8 +3,10 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -28,7 +30,7 @@ func (n *notes) failover(ctx context.Context) {
 	case n.Replication.Messages.Enabled() || n.Replication.Shard.Count > 1:
 		n.warn(check, "", "delivery would not survive a failover that loses the slot; with logical messages or shards, "+
 			"that requires -slot.failover and PostgreSQL 17 or later")
-	case n.dueSetup() != "": // a new outbox gets slot recovery
+	case n.dueSetup() != nil: // a new outbox gets slot recovery
 	default:
 		consequence := "exit with code 3"
 		if n.Replication.Snapshot == start.WhenNeeded {
@@ -44,6 +46,7 @@ func (n *notes) failover(ctx context.Context) {
 			Message: "delivery would not survive a failover or upgrade that loses the slot: the relay would " + consequence,
 			Repair:  n.setupCommand(changes...),
 			Then:    "restart the relay with -slot.recover",
+			Setup:   &repair.Setup{Recover: true},
 		})
 	}
 }
@@ -61,15 +64,16 @@ func (n *notes) unprotected(check string, err error) {
 
 // continuity warns if the relay has nowhere to record how far it has confirmed its slot.
 func (n *notes) continuity() {
-	if n.Mode == polling.Polls || n.state.SlotRecorded || n.facts == nil || n.dueSetup() != "" {
+	if n.Mode == polling.Polls || n.state.SlotRecorded || n.facts == nil || n.dueSetup() != nil {
 		return
 	}
-	var command string
-	if n.Replication.Shard.Count <= 1 {
-		command = n.setupCommand()
-	}
-	n.warn("continuity", command, "without a row in %s, the relay cannot detect that another program replaced or advanced slot %q, "+
+	f := Finding{Check: "continuity", Level: Warning}
+	f.Message = fmt.Sprintf("without a row in %s, the relay cannot detect that another program replaced or advanced slot %q, "+
 		"and the skipped events would be lost silently", n.Polling.Progress, n.Replication.Slot)
+	if n.Replication.Shard.Count <= 1 {
+		f.Repair, f.Setup = n.setupCommand(), &repair.Setup{}
+	}
+	n.add(f)
 }
 
 // recovery checks the setup and the checkpoint of -slot.recover.

@@ -14,14 +14,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 	r := newRig(t, nil)
 	slot := r.config.Replication.Slot
 	r.db.Exec(t, "SELECT pg_create_logical_replication_slot('"+slot+"', 'pgoutput')")
-	setup := polling.Setup{Name: slot, Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: []string{"public.outbox"}, Role: r.role}
-	statements, err := setup.SQL()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, sql := range statements {
-		r.db.Exec(t, sql)
-	}
+	r.track(t)
 	r.config.Mode = polling.Polls
 	if report := r.run(t); len(find(report, "postgresql.start")) != 1 {
 		t.Errorf("a start is not foreseen:\n%s", text(t, report))
@@ -45,7 +38,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 
 	r.db.Exec(t, "DROP PUBLICATION outbox_relay")
 	report = r.run(t)
-	if f := worst(t, report, "postgresql.publication"); f.Level != check.Warning || f.Repair == "" || report.ExitCode != 0 {
+	if f := worst(t, report, "postgresql.publication"); f.Level != check.Error || f.Repair == "" || report.ExitCode != 2 {
 		t.Errorf("a start polls until there is a publication:\n%s", text(t, report))
 	}
 }

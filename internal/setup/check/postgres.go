@@ -36,7 +36,7 @@ func (n *notes) postgres(ctx context.Context) {
 	}
 	if action == source.SwitchToReplication || action == source.Recover { // it polls until it can stream
 		n.Replication = n.AfterPolling()
-		n.lenient = true
+		n.lenient, n.switching = true, true
 	}
 	if mode == polling.Streams || n.Mode == polling.Streams {
 		n.replication(ctx)
@@ -52,9 +52,13 @@ func (n *notes) postgres(ctx context.Context) {
 	if n.connected && err == nil {
 		n.continuity()
 	}
-	if err != nil && first(n.found) == 0 { // else its cause has most likely been told
-		n.fail("mode", err)
+	switch {
+	case err != nil && (n.connected || first(n.found) == 0):
+		n.stopsFirst(err)
+	case action == source.RequireSetup:
+		n.moveFirst(func(f Finding) bool { return f.Level == Error && runsSetup(f) })
 	}
+	n.stuckPolling()
 }
 
 // polling checks the tables that are read without a slot.
@@ -94,8 +98,11 @@ func (n *notes) replication(ctx context.Context) {
 	n.connected, n.facts = true, f
 	n.role(f)
 	steps, d := start.Plan(&n.Replication, f, &start.Memory{})
+	if n.switching {
+		d.Problems = n.findObstacles(f, d.Problems)
+	}
 	for _, about := range start.Subjects {
-		wrong := false
+		wrong := slices.ContainsFunc(n.obstacles, func(p start.Problem) bool { return p.About == about })
 		for _, p := range d.Problems {
 			if p.About == about {
 				wrong = true
@@ -110,7 +117,7 @@ func (n *notes) replication(ctx context.Context) {
 			n.asItMustBe(about, f)
 		}
 	}
-	if d.Err == nil {
+	if d.Err == nil && len(n.obstacles) == 0 {
 		n.ok("start", "the relay would %s", plan(steps, d, n.Replication.Slot))
 	}
 	n.keeping(f)
@@ -243,20 +250,29 @@ func (n *notes) slot(f *start.Facts) {
 	}
 }
 
-const alterSystem = "ALTER SYSTEM SET "
+// warnSetting is warn for a server setting. ALTER SYSTEM allows no other statement beside it.
+func (n *notes) warnSetting(name, value, format string, args ...any) {
+	n.add(Finding{
+		Check:   name,
+		Level:   Warning,
+		Message: fmt.Sprintf(format, args...),
+		Repair:  "ALTER SYSTEM SET " + name + " = " + value,
+		Then:    "SELECT pg_reload_conf()",
+	})
+}
 
 // keeping is about what the server does to a slot that nobody reads for long, and to commits
 // that would wait for the relay, and so for Kafka.
 func (n *notes) keeping(f *start.Facts) {
 	if f.Settings["max_slot_wal_keep_size"] == "-1" {
-		n.warn("max_slot_wal_keep_size", alterSystem+"max_slot_wal_keep_size = '50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
+		n.warnSetting("max_slot_wal_keep_size", "'50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
 			"Set a limit that fits the disk; the slot is invalidated beyond it, so alert on outbox_relay_slot_retained_bytes earlier")
 	}
 	if idle := f.Settings["idle_replication_slot_timeout"]; !slices.Contains([]string{"", "0"}, idle) { // only 18 has it
-		n.warn("idle_replication_slot_timeout", alterSystem+"idle_replication_slot_timeout = 0", "a relay that is stopped for longer than %s s loses its slot, and events with it", idle)
+		n.warnSetting("idle_replication_slot_timeout", "0", "a relay that is stopped for longer than %s s loses its slot, and events with it", idle)
 	}
 	if f.SynchronousTrap(n.Replication.ApplicationName) {
-		n.warn("synchronous_standby_names", alterSystem+"synchronous_standby_names = 'NAMES OF THE STANDBYS'", "%q counts this relay as a standby: commits would wait for Kafka", f.Settings["synchronous_standby_names"])
+		n.warnSetting("synchronous_standby_names", "'NAMES OF THE STANDBYS'", "%q counts this relay as a standby: commits would wait for Kafka", f.Settings["synchronous_standby_names"])
 		return
 	}
 	n.ok("synchronous_standby_names", "no commit waits for this relay")

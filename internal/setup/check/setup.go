@@ -3,15 +3,13 @@ package check
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/shell"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -34,44 +32,41 @@ func (n *notes) setupFor(needed *repair.Setup) string {
 	}
 	switch {
 	case needed.Position == "" || n.Mode == polling.Polls:
-	case n.Recover:
+	case n.setupStreams(needed):
 		changes = append(changes, Option{Name: "slot.recover", Value: "true"})
-	default: // the relay polls until it has switched to replication
+	default:
 		changes = append(changes, Option{Name: "mode", Value: string(polling.Polls)})
 	}
 	return n.setupCommand(changes...)
 }
 
-func runsSetup(f Finding) bool {
-	return strings.HasPrefix(f.Repair, "outbox-relay ") && slices.Contains(strings.Fields(f.Repair), "-setup")
+// setupStreams reports whether the -setup for an error runs in replication mode. Without slot recovery, a position
+// column is needed only by a relay that polls until it has switched to replication.
+func (n *notes) setupStreams(needed *repair.Setup) bool {
+	return n.Mode != polling.Polls && (needed.Position == "" || n.Recover)
 }
 
-// dueSetup returns the -setup command that an error requires, or "".
-func (n *notes) dueSetup() string {
+func runsSetup(f Finding) bool { return f.Setup != nil }
+
+// dueSetup returns the first error that requires -setup, or nil.
+func (n *notes) dueSetup() *Finding {
 	for _, f := range n.found {
 		if f.Level == Error && runsSetup(f) {
-			return f.Repair
+			return &f
 		}
 	}
-	return ""
+	return nil
 }
-
-// These match the statements that -setup also executes.
-var (
-	preparesTable = regexp.MustCompile(`(^|; )CREATE INDEX |^(GRANT USAGE ON SCHEMA|GRANT SELECT)\b`)
-	publishes     = regexp.MustCompile(`^(CREATE PUBLICATION|ALTER PUBLICATION \S+ ADD TABLE) [^;]*$`)
-)
 
 // mergeRepairs replaces the statements that a required -setup includes. Some of them would fail after it.
 func (n *notes) mergeRepairs() {
-	command := n.dueSetup()
-	if command == "" {
+	due := n.dueSetup()
+	if due == nil {
 		return
 	}
-	streams := n.Mode != polling.Polls && !strings.Contains(command, " -mode polling ")
 	for i, f := range n.found {
-		if preparesTable.MatchString(f.Repair) || streams && publishes.MatchString(f.Repair) {
-			n.found[i].Repair = command
+		if f.Step == repair.PreparesTable || f.Step == repair.Publishes && n.setupStreams(due.Setup) {
+			n.found[i].Repair, n.found[i].Setup = due.Repair, due.Setup
 		}
 	}
 }
@@ -80,7 +75,7 @@ func (n *notes) mergeRepairs() {
 func (n *notes) withdrawSetup() {
 	for i, f := range n.found {
 		if runsSetup(f) {
-			n.found[i].Repair = ""
+			n.found[i].Repair, n.found[i].Setup = "", nil
 		}
 	}
 }
@@ -121,7 +116,7 @@ func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*survey.
 		for i, t := range tables {
 			oids[i] = t.OID
 		}
-		column, err := discover.CommonPosition(ctx, conn, oids)
+		column, err := dbstate.CommonPosition(ctx, conn, oids)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/shell"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -17,10 +17,10 @@ import (
 
 // suggest proposes a complete command line if the table or column options do not fit the database.
 // It only reports: the relay itself never guesses.
-func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []discover.Table) error {
+func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []dbstate.RankedTable) error {
 	tables := selected
 	if len(selected) == 0 {
-		if tables = discover.Candidates(others); len(tables) > 0 {
+		if tables = dbstate.Candidates(others); len(tables) > 0 {
 			n.withdrawSetup()
 		}
 	}
@@ -30,9 +30,9 @@ func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []
 			return err
 		}
 		if len(selected) == 0 {
-			n.suggestFor(ctx, rel, discover.Pattern(t.Name))
+			n.suggestFor(ctx, conn, rel, dbstate.Pattern(t.Name))
 		} else if n.Routable(rel) != nil {
-			n.suggestFor(ctx, rel, "")
+			n.suggestFor(ctx, conn, rel, "")
 			break // the column options apply to all tables
 		}
 	}
@@ -41,8 +41,11 @@ func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []
 
 // suggestFor repeats the database checks with the proposed options, so that the first report already
 // lists every step. pattern replaces table.include.list unless it is empty.
-func (n *notes) suggestFor(ctx context.Context, rel *schema.Relation, pattern string) {
+func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, pattern string) {
 	mapping := mapColumns(rel, n.RouterOptions)
+	if mapping.router.EventHeaders == "" && (pattern != "" || len(mapping.changes) > 0) {
+		mapping.mapHeaders(ctx, conn, rel)
+	}
 	changes := mapping.changes
 	if pattern != "" {
 		changes = append([]Option{{Name: "table.include.list", Value: pattern}}, changes...)
@@ -63,7 +66,7 @@ func (n *notes) suggestFor(ctx context.Context, rel *schema.Relation, pattern st
 	trial.postgres(ctx)
 	trial.mergeRepairs()
 	remarks := append([]string{"these options appear to fit " + rel.String() + "; review them before you use them"}, mapping.remarks...)
-	firstSetup := trial.dueSetup() != "" && trial.facts != nil && trial.facts.Publication == nil // it allows the first slot
+	firstSetup := trial.dueSetup() != nil && trial.facts != nil && trial.facts.Publication == nil // it allows the first slot
 	if trial.needsSlotCreate() && !n.Replication.CreateSlot && !firstSetup {
 		changes = append(changes, Option{Name: "slot.create", Value: "true"})
 		remarks = append(remarks, "-slot.create is for the first start only, and existing rows are not sent without -snapshot.mode initial")

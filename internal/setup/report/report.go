@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // Report is what a check has found.
@@ -34,6 +36,19 @@ type Finding struct {
 	Repair  string `json:"repair,omitempty"` // SQL, a command or an option that mends it
 	Then    string `json:"then,omitempty"`   // what must follow, for instance a restart
 	Code    int    `json:"exit_code"`        // that a start would end with, or keep trying with (1); 0 unless an error
+
+	Err   error            `json:"-"` // that it reports, or nil
+	Setup *repair.Setup    `json:"-"` // Repair is a -setup command
+	Step  repair.SetupStep `json:"-"` // of -setup, which includes Repair
+}
+
+// Failure returns the finding for an error. If its repair is -setup, the caller must add the command line.
+func Failure(check string, err error, code int) Finding {
+	advice := repair.Explain(err)
+	return Finding{
+		Check: check, Level: Error, Message: advice.Cause, Repair: advice.Repair, Then: advice.Then, Code: code,
+		Err: err, Setup: advice.Setup, Step: advice.Step,
+	}
 }
 
 // Text writes one line for each finding.

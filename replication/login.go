@@ -1,0 +1,39 @@
+package replication
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/repair"
+)
+
+// deniedLogin adds the repair to a login that failed with insufficient_privilege. That SQLSTATE has several
+// causes, which the server's routine tells apart in any language. A proxy may pass on only the message.
+func deniedLogin(config *pgx.ConnConfig, err error) error {
+	var denial pgconn.PgError
+	for _, attempt := range slices.Concat(joined(err), []error{err}) {
+		if pg, ok := errors.AsType[*pgconn.PgError](attempt); ok && Reason(pg) == "privilege" {
+			denial = *pg
+			break
+		}
+	}
+	switch {
+	case denial.Routine == "CheckMyDatabase", strings.Contains(denial.Message, "permission denied for database"):
+		return repair.SQL(fmt.Errorf("%w; the role lacks CONNECT", err), repair.GrantConnect(cmp.Or(config.Database, config.User), config.User))
+	case strings.HasPrefix(denial.Routine, "set_config"):
+		return fmt.Errorf("%w; remove that parameter from the connection string", err)
+	case config.RuntimeParams["replication"] != "":
+		return &Remedy{
+			Err:  err,
+			SQL:  []string{"ALTER ROLE " + Quote(config.User) + " REPLICATION"},
+			Then: "restart the relay (on a managed service, grant its replication role instead)",
+		}
+	}
+	return err
+}
