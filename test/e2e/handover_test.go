@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
+	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -73,6 +75,10 @@ func newPair(t *testing.T, mode string) *pair {
 		}
 	}
 	args := []string{"-mode", mode, "-client.id"}
+	if mode == "polling" { // signals must work without a session of their own
+		need.Tool(t, "pgbouncer")
+		args = append([]string{"-database.url", pooler.Start(t, p.server)(p.db.Name)}, args...)
+	}
 	p.leader = p.stream(t, append(args, leaderClient)...)
 	p.leader.AwaitReady(t)
 	p.standby = p.launch(t, append(args, standbyClient)...).Listening(t)

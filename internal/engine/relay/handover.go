@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 const (
@@ -48,6 +49,7 @@ type handover struct {
 
 	unreachable *logging.Repeated
 	unsignalled *logging.Repeated
+	failed      bool      // the latest step could not signal
 	offeredAt   time.Time // zero unless the latest round brought an offer
 }
 
@@ -78,7 +80,7 @@ func (r *Relay) startHandover(ctx context.Context) (stop func()) {
 func (h *handover) step(ctx context.Context) {
 	var err error
 	switch status := h.relay.Status(); {
-	case status.State == health.PhaseWaitingForSlot && status.Catalog.Tables == "":
+	case couldTakeOver(status):
 		h.offeredAt = time.Time{}
 		err = h.offerIfRequested(ctx)
 	case cannotSend(status):
@@ -92,9 +94,15 @@ func (h *handover) step(ctx context.Context) {
 	}
 	if err == nil {
 		h.unsignalled.Recovered()
-	} else if ctx.Err() == nil {
+	} else if h.failed && ctx.Err() == nil { // a connection that was closed fails once
 		h.unsignalled.Failed(err)
 	}
+	h.failed = err != nil
+}
+
+// couldTakeOver reports whether this relay is a standby whose session would open. Polling skips a table that has a problem.
+func couldTakeOver(status health.Status) bool {
+	return status.State == health.PhaseWaitingForSlot && (status.Catalog.Tables == "" || status.Mode == polling.Polls)
 }
 
 // cannotSend reports whether this relay leads and its events do not reach Kafka.
