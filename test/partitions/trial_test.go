@@ -124,9 +124,8 @@ type program struct {
 	host *host
 }
 
-func (tr *trial) launch(pkg string, args ...string) *program {
+func (tr *trial) launch(h *host, pkg string, args ...string) *program {
 	tr.t.Helper()
-	h := tr.newHost()
 	const port = ":8080"
 	command := []string{proctest.Build(tr.t, pkg), "-config", "outbox.conf",
 		"-database.url", tr.databaseURL("outbox_relay"), "-web.listen-address", string(h.addr) + port}
@@ -142,13 +141,13 @@ func (tr *trial) startRelay(args ...string) *program {
 	if tr.transactions {
 		args = append(args, "-transactional.id", tr.AggregateType("relay"))
 	}
-	return tr.launch(procs.RelayPackage, args...)
+	return tr.launch(tr.newHost(), procs.RelayPackage, args...)
 }
 
 // startPruner waits for nothing.
-func (tr *trial) startPruner(args ...string) *program {
+func (tr *trial) startPruner(h *host, args ...string) *program {
 	tr.t.Helper()
-	return tr.launch(procs.PrunerPackage, args...)
+	return tr.launch(h, procs.PrunerPackage, args...)
 }
 
 // startLeader starts the first relay and the writers, and waits until events flow.
