@@ -11,6 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -161,6 +162,7 @@ func TestHugeTransactionSurvivesKills(t *testing.T) {
 	t.Parallel()
 	const rows, memoryLimit = 60_000, 64 << 20
 	r := newRig(t, setup{})
+	r.program = proctest.Build(t, procs.RelayPackage) // the race detector multiplies the memory
 	p := r.start(t)
 	commit := r.hold(kmsg.EndTxn, 0)
 	must(t, load.Backlog(wait.Context(t, waitTimeout), load.BacklogConfig{DSN: r.db.DSN, Rows: rows, RowsPerTxn: rows, AggregateTypes: []string{r.name}}))

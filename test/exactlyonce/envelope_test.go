@@ -69,7 +69,7 @@ func TestReceiptsOfThePreviousReleaseSuppressDuplicates(t *testing.T) {
 		for name, args := range map[string][]string{"plain": nil, "envelope": jsonEnvelope} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				r := newRig(t, setup{mode: mode})
+				r := newRig(t, setup{manual: true, mode: mode})
 				r.args = append(r.args, args...)
 				old := proctest.Launch(t, procs.Config{Path: previous, Args: r.args}).Streaming(t)
 				old.Await(t, 0, acquiredMessage)

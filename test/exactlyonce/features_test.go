@@ -199,7 +199,7 @@ func TestSnapshotHeartbeatsResendAndCheckDoNotFence(t *testing.T) {
 	for _, mode := range []string{replication, polling} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, setup{})
+			r := newRig(t, setup{manual: true})
 			r.insert(t, 30)
 			if mode == polling {
 				r.applyDDL(t)

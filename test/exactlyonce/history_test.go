@@ -51,7 +51,7 @@ func (r *rig) dropSlot(t *testing.T) {
 
 func TestPostgresCrashesAndSlotIsRecreated(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, setup{server: pgtest.New(t, pgserver.Config{})})
+	r := newRig(t, setup{manual: true, server: pgtest.New(t, pgserver.Config{})})
 	p := r.start(t)
 	stopWriting := r.write(t)
 	for range 2 {
@@ -82,7 +82,7 @@ func TestOlderCopyReplacesDatabase(t *testing.T) {
 	for name, promote := range map[string]bool{"same timeline": false, "promoted": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, setup{server: pgtest.New(t, pgserver.Config{})})
+			r := newRig(t, setup{manual: true, server: pgtest.New(t, pgserver.Config{})})
 			r.start(t).Stop(t)
 			r.insert(t, 50) // in both histories
 			var config pgserver.Config
@@ -133,7 +133,7 @@ func TestPollingFillsGapAfterKillThenOlderDisk(t *testing.T) {
 
 func TestStagingCloneWithSameID(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, setup{server: pgtest.New(t, pgserver.Config{})})
+	r := newRig(t, setup{manual: true, server: pgtest.New(t, pgserver.Config{})})
 	r.start(t).Stop(t)
 	r.insert(t, 100)
 	clone := r.backUp(t, pgserver.Config{})
@@ -150,8 +150,6 @@ func TestStagingCloneWithSameID(t *testing.T) {
 func TestSlotRecoverySendsNoDuplicates(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})
-	r.applyDDL(t, "-mode=replication", "-slot.recover")
-	r.args = append(r.args, "-slot.recover")
 	p := r.start(t)
 	awaitMetric(t, p, "slot_recoverable", 1)
 

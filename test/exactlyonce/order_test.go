@@ -66,12 +66,6 @@ func (r *rig) requireNamed(t *testing.T, names ...string) {
 	}
 }
 
-func (r *rig) enableRecovery(t *testing.T) {
-	t.Helper()
-	r.applyDDL(t, "-mode=replication", "-slot.recover")
-	r.args = append(r.args, "-slot.recover")
-}
-
 // awaitDone waits until the progress row has reached a position.
 func (r *rig) awaitDone(t *testing.T, position int) {
 	t.Helper()
@@ -98,7 +92,6 @@ func TestRecoveryEndsKeyOnItsNewestEvent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, setup{})
-			r.enableRecovery(t)
 			p := r.start(t)
 			r.insertNamed(t, "1")
 			r.requireNamed(t, "1")
@@ -134,7 +127,6 @@ func TestSlotLostBeforeTheComparisonEndsKeyOnItsNewestEvent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, setup{server: pgtest.New(t, pgserver.Config{})}) // no other test's transaction is open
-			r.enableRecovery(t)
 			p := r.start(t, args...)
 			awaitMetric(t, p, "slot_recoverable", 1)
 			r.insertNamed(t, "1")
@@ -158,7 +150,6 @@ func TestSlotLostBeforeTheComparisonEndsKeyOnItsNewestEvent(t *testing.T) {
 func TestRecoveryOfAnOpenWritersRowCausesNoDuplicate(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})
-	r.enableRecovery(t)
 	p := r.start(t)
 	awaitMetric(t, p, "slot_recoverable", 1)
 	commitLate := r.beginNamed(t, "late")
@@ -320,7 +311,6 @@ func TestSkippedReplayIsLoggedAtOnce(t *testing.T) {
 func TestRestoredSlotReplaysAcrossRecovery(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{server: pgtest.New(t, pgserver.Config{})})
-	r.enableRecovery(t)
 	p := r.start(t)
 	awaitMetric(t, p, "slot_recoverable", 1)
 	p.Stop(t)
@@ -350,7 +340,6 @@ func TestRestoredSlotReplaysAcrossRecovery(t *testing.T) {
 func TestMovedRowIsSentAgainWithWarning(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{})
-	r.enableRecovery(t)
 	p := r.start(t)
 	awaitMetric(t, p, "slot_recoverable", 1)
 	r.insertNamed(t, "1", "2")

@@ -17,7 +17,7 @@ func TestIdenticalEventInRecreatedTableIsSent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, setup{mode: tt.before})
+			r := newRig(t, setup{manual: true, mode: tt.before})
 			if tt.before == replication {
 				r.enableRecovery(t)
 			}
@@ -45,4 +45,10 @@ func TestIdenticalEventInRecreatedTableIsSent(t *testing.T) {
 			r.requireNamed(t, "locked", "open", "locked", "last")
 		})
 	}
+}
+
+func (r *rig) enableRecovery(t *testing.T) {
+	t.Helper()
+	r.applyDDL(t, "-mode=replication", "-slot.recover")
+	r.args = append(r.args, "-slot.recover")
 }

@@ -52,9 +52,12 @@ func inBothModes(t *testing.T, test func(t *testing.T, mode string)) {
 	}
 }
 
-// setup chooses a rig's mode and servers. By default, it uses replication and the shared servers.
+// setup chooses a rig's mode and servers. By default, it uses replication, the shared servers, and the outbox
+// that -setup creates, which has slot recovery.
 type setup struct {
-	mode    string
+	mode string
+	// manual starts from Debezium's table instead: with only a slot, or with the SQL of -print-ddl for polling.
+	manual  bool
 	server  *pgserver.Server
 	cluster *kafkaserver.Cluster
 }
@@ -65,6 +68,7 @@ type rig struct {
 	name        string // of the slot, the aggregate type, the client and the transactional id
 	db          *pgtest.DB
 	interceptor *interceptor // nil with a cluster of the test's own
+	program     string       // empty for the suite's default
 	args        []string
 	consumer    *judge.Consumer
 
@@ -86,13 +90,12 @@ func newRig(t *testing.T, s setup) *rig {
 		bootstrap = r.cluster.Bootstrap()
 	}
 	r.db = pgtest.CreateDB(t, r.server)
-	must(t, load.CreateTable(wait.Context(t, waitTimeout), r.db.DSN))
 	r.args = []string{"-database.url", r.db.DSN, "-slot.name", r.name, "-bootstrap.servers", bootstrap,
 		"-client.id", r.name, "-transactional.id", r.name, "-lease.duration=2s"}
 	if r.mode == polling {
-		r.applyDDL(t)
 		r.args = append(r.args, "-mode=polling")
 	}
+	r.prepareDatabase(t)
 	r.createTopic(t, r.topic())
 	r.consumer = r.consume(t, r.topic())
 	return r
@@ -100,6 +103,19 @@ func newRig(t *testing.T, s setup) *rig {
 
 func (r *rig) topic() string    { return load.Topic(r.name) }
 func (r *rig) receipts() string { return r.name + ".receipts" }
+
+func (r *rig) prepareDatabase(t *testing.T) {
+	t.Helper()
+	if !r.manual {
+		config := procs.Config{Path: proctest.Build(t, procs.RelayPackage), Args: append([]string{"-setup"}, r.args...)}
+		proctest.Launch(t, config).MustEnd(t, 0)
+		return
+	}
+	must(t, load.CreateTable(wait.Context(t, waitTimeout), r.db.DSN))
+	if r.mode == polling {
+		r.applyDDL(t)
+	}
+}
 
 func (r *rig) applyDDL(t *testing.T, args ...string) {
 	t.Helper()
@@ -123,7 +139,7 @@ func (r *rig) consume(t *testing.T, topic string) *judge.Consumer {
 // launch starts a relay without waiting. Extra arguments override the rig's.
 func (r *rig) launch(t *testing.T, extra ...string) *proctest.Relay {
 	t.Helper()
-	return proctest.Launch(t, procs.Config{Args: slices.Concat(r.args, extra)})
+	return proctest.Launch(t, procs.Config{Path: r.program, Args: slices.Concat(r.args, extra)})
 }
 
 // start returns a relay that leads and owns the transactional id.
