@@ -33,18 +33,41 @@ dist: ## Build release archives and packages into dist/; PLATFORMS="linux/amd64 
 tools: # Install what the tests need and this machine lacks
 	@bash .ci/setup
 
-# What all tests run with; make check has vetted them. Those with servers mostly wait, so more of them run at once than
-# there are processors, and the longest begin first. The suites need -count=1, because Go's test cache does not see
-# changes to the binaries that they build.
-TEST    := $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -parallel 6 $(ARGS)
-AT_ONCE  = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
+# RACE=1 runs the product's tests, and the relays of the suites that ask for it, with the race detector.
+RACE ?=
 
+# The command that runs tests. CI replaces it with one that also records their durations.
+GO_TEST ?= $(GO) test
+
+# make check has vetted the tests. Those with servers mostly wait, so more of them run at once than there are cores.
+TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO_TEST) -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) -parallel $(TESTS_AT_ONCE) $(ARGS)
+PACKAGES_AT_ONCE ?= $$(($$(getconf _NPROCESSORS_ONLN) + 1))
+TESTS_AT_ONCE    ?= 6
+
+# The slow tier has whole suites, and the single tests that test/slow.txt lists. The longest packages begin first.
+SLOW_SUITES := ./test/compat/... ./test/upgrade ./test/deploy
+SLOW_TESTS  := '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' test/slow.txt))$$'
+SLOW_OWNERS := $(sort $(shell awk '/^\./ { print $$1 }' test/slow.txt))
+PRODUCT      = ./router/kafka $$($(GO) list ./... | grep -v /test/)
+SUITES       = ./test/recovery ./test/e2e ./test/exactlyonce ./test/database $$($(GO) list ./test/... | grep -vxF "$$($(GO) list $(SLOW_SUITES))")
+
+# The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
 .PHONY: test
-test: tools ## Run all tests, the product's with the race detector, against real servers and the real Debezium
-	$(TEST) -p $(AT_ONCE) -race ./router/kafka $$($(GO) list ./... | grep -v /test/)
-	$(TEST) -p $(AT_ONCE) -count=1 ./test/compat ./test/recovery ./test/e2e ./test/exactlyonce ./test/security ./test/pattern ./test/...
-	cd test/deploy/lint && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
-	cd test/libraries && $(GO) test -timeout $(TEST_TIMEOUT) ./... # a module of its own
+test: tools ## Test every feature against real servers; RACE=1 adds the race detector
+	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
+	$(TEST) -skip $(SLOW_TESTS) $(if $(RACE),-race) $(PRODUCT)
+	$(TEST) -skip $(SLOW_TESTS) -count=1 $(SUITES)
+
+.PHONY: test-slow
+test-slow: tools ## Run only the tests that make test leaves out
+	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
+	$(TEST) -count=1 -run $(SLOW_TESTS) $(SLOW_OWNERS)
+	$(TEST) -count=1 $(SLOW_SUITES)
+	cd test/deploy/lint && $(TEST) ./... # a module of its own
+	cd test/libraries && $(TEST) ./... # a module of its own
+
+.PHONY: test-all
+test-all: test test-slow ## Also test with the real Debezium, earlier releases, packages and long faults
 
 .PHONY: docs
 docs: ## Regenerate the generated parts of docs/ and deploy/
