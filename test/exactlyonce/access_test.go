@@ -17,9 +17,9 @@ import (
 )
 
 // newRestrictedRig returns a rig whose principal may only write to the topic of its events.
-func newRestrictedRig(t *testing.T) *rig {
+func newRestrictedRig(t *testing.T, s setup) *rig {
 	t.Helper()
-	r := newRig(t, setup{})
+	r := newRig(t, s)
 	r.args = append(r.args, "-bootstrap.servers", r.cluster.ListenerAddrs(saslListener)[0], "-security.protocol=SASL_PLAINTEXT",
 		"-sasl.mechanism=PLAIN", "-sasl.username", saslUser, "-sasl.password", saslPassword)
 	r.allow(t, kadm.NewACLs().Topics(r.topic()).Operations(kmsg.ACLOperationWrite))
@@ -74,7 +74,7 @@ func (r *rig) followACLAdvice(t *testing.T, output string) {
 
 func TestMissingACLsFailStartup(t *testing.T) {
 	t.Parallel()
-	r := newRestrictedRig(t)
+	r := newRestrictedRig(t, setup{manual: true}) // no slot exists yet
 	named := []string{"Write on transactional id", "Read, Write, Create on topic", r.receipts(), withoutTransactions}
 	r.launch(t, "-check").MustEnd(t, exitConfiguration, named...)
 	failed := r.launch(t)
@@ -104,7 +104,7 @@ func TestTopicWithoutWriteACL(t *testing.T) {
 	for name, deadLetters := range map[string]bool{"waits": false, "is dead-lettered": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRestrictedRig(t)
+			r := newRestrictedRig(t, setup{})
 			closedType, deadTopic := r.name+"closed", "dead."+r.name
 			closedTopic := load.Topic(closedType)
 			r.createTopic(t, closedTopic)

@@ -109,12 +109,23 @@ func (r *rig) prepareDatabase(t *testing.T) {
 	if !r.manual {
 		config := procs.Config{Path: proctest.Build(t, procs.RelayPackage), Args: append([]string{"-setup"}, r.args...)}
 		proctest.Launch(t, config).MustEnd(t, 0)
+		if r.mode != polling {
+			r.completeFirstStart(t, config.Path)
+		}
 		return
 	}
 	must(t, load.CreateTable(wait.Context(t, waitTimeout), r.db.DSN))
 	if r.mode == polling {
 		r.applyDDL(t)
 	}
+}
+
+// completeFirstStart lets a relay create the slot. It polls meanwhile, which a test of replication must not depend on.
+func (r *rig) completeFirstStart(t *testing.T, program string) {
+	t.Helper()
+	p := proctest.Launch(t, procs.Config{Path: program, Args: slices.Concat(r.args, []string{withoutTransactions})})
+	p.Await(t, p.Await(t, 0, "mode changed").N, "streaming")
+	p.Stop(t)
 }
 
 func (r *rig) applyDDL(t *testing.T, args ...string) {
