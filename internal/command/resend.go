@@ -32,27 +32,46 @@ func runResend(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 }
 
 func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) error {
-	s.Relay.Polling = s.Polls()
-	if err := s.Relay.SelectResent(ctx, s.Resend.Where); err != nil {
-		return err
-	}
-	daemon.LimitMemory(s.Relay.Limits.MaxMemory())
-	producer, again, err := s.Build(buildinfo.Registry("outbox_relay", s.Version), logging.New(p.Stderr, s.Log), nil)
+	log := logging.New(p.Stderr, s.Log)
+	producer, again, err := s.Build(buildinfo.Registry("outbox_relay", s.Version), log, nil)
 	if err != nil {
 		return daemon.Configuration(err)
 	}
 	defer producer.Close() //nolint:errcheck // everything was acknowledged, or the error says so
-	return again.Resend(ctx, func(topics map[string]int) error { return confirmResend(ctx, s, p, topics) })
+	if s.Resend.DeadLetters() {
+		err = resendDeadLetters(ctx, s, p, again)
+	} else {
+		daemon.LimitMemory(s.Relay.Limits.MaxMemory())
+		err = again.Resend(ctx, s.Resend.Where, func(preview relay.Preview) error {
+			return confirmResend(ctx, s, p, describeResend(s, preview), len(preview.Topics) > 0)
+		})
+		err = hintAtID(err, s, s.Resend.Where)
+	}
+	result := again.Resent()
+	dead := result.DeadLetters
+	if result.Delivered+dead.Total == 0 {
+		return err
+	}
+	fmt.Fprintf(p.Stdout, "%d delivered, %d dead-lettered.\n", result.Delivered, dead.Total)
+	switch {
+	case err != nil:
+		return err
+	case dead.Total > 0:
+		return replication.Human.Problem("record", "%d of %d events went to the dead-letter topic %s, the last for %s; fix the cause, and run -resend %s",
+			dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason, verify.ResendDeadLetters)
+	}
+	log.Info().Int("events", result.Delivered).Msg("resend complete, all events are acknowledged")
+	return nil
 }
 
 var errUnconfirmed = errors.New("nothing was sent; answer yes, or add -resend.confirm")
 
-// confirmResend tells what would be sent, and returns nil if it is wanted.
-func confirmResend(ctx context.Context, s *settings.Settings, p daemon.Process, topics map[string]int) error {
-	if _, err := io.WriteString(p.Stdout, describeResend(s, topics)); err != nil {
+// confirmResend prints the preview, and returns nil if there is nothing to send or it is wanted.
+func confirmResend(ctx context.Context, s *settings.Settings, p daemon.Process, preview string, sends bool) error {
+	if _, err := io.WriteString(p.Stdout, preview); err != nil {
 		return err
 	}
-	if len(topics) == 0 || s.Resend.Confirmed {
+	if !sends || s.Resend.Confirmed {
 		return nil
 	}
 	if !ask(ctx, "Resend them? (yes/no) ") {
@@ -61,10 +80,21 @@ func confirmResend(ctx context.Context, s *settings.Settings, p daemon.Process, 
 	return nil
 }
 
-func describeResend(s *settings.Settings, topics map[string]int) string {
-	if len(topics) == 0 {
-		return "No row matches the condition, so there is nothing to resend.\n"
+func describeResend(s *settings.Settings, preview relay.Preview) string {
+	var undelivered string
+	if preview.Undelivered > 0 {
+		undelivered = fmt.Sprintf("%d matching rows are not delivered yet. They are left to the relay; start it if it is not running.\n", preview.Undelivered)
 	}
+	switch {
+	case len(preview.Topics) > 0:
+		return describeTopics(s, preview.Topics) + undelivered + describeResendOrder(s, preview) + describeLateArrival(s)
+	case preview.Undelivered > 0:
+		return undelivered + "There is nothing to resend.\n"
+	}
+	return "No row matches the condition, so there is nothing to resend.\n"
+}
+
+func describeTopics(s *settings.Settings, topics map[string]int) string {
 	var b strings.Builder
 	b.WriteString("Events to resend, by topic:\n")
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
@@ -76,24 +106,26 @@ func describeResend(s *settings.Settings, topics map[string]int) string {
 		}
 		fmt.Fprintf(&b, "%10d  %s\n", topics[topic], name)
 	}
-	b.WriteString(describeResendOrder(s))
-	if s.Resend.Prefix == "" {
-		b.WriteString("They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + verify.ResentHeader + ".\n")
-	}
 	return b.String()
 }
 
-func describeResendOrder(s *settings.Settings) string {
+func describeLateArrival(s *settings.Settings) string {
+	if s.Resend.Prefix != "" {
+		return ""
+	}
+	return "They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + verify.ResentHeader + ".\n"
+}
+
+func describeResendOrder(s *settings.Settings, preview relay.Preview) string {
 	const unordered = "are sent in storage order, which may differ from commit order. To sort them, add -snapshot.order.by COLUMNS.\n"
 	position := replication.Quote(s.Polling.Position)
-	switch order := s.Relay.Replication.Selection.OrderBy; order {
-	case "":
-		return "They are sorted by " + position + " if the table has that serial or identity column. Rows without a position " + unordered
-	case position:
-		return "They are sent in the order of " + order + ". Rows older than that column all have position 0 and " + unordered
-	default:
-		return "They are sent in the order of " + order + ".\n"
+	switch {
+	case len(preview.Unordered) > 0:
+		return "The rows of " + strings.Join(preview.Unordered, ", ") + " have no position, and " + unordered
+	case preview.OrderBy == "" || preview.OrderBy == position:
+		return "They are sent in the order of " + position + ". Rows older than that column all have position 0 and " + unordered
 	}
+	return "They are sent in the order of " + preview.OrderBy + ".\n"
 }
 
 // ask puts a question to the terminal. Anything but yes is a no: another answer, none before ctx is

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
+	"time"
 
 	"github.com/IBM/sarama"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/mattn/go-isatty"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -20,22 +24,22 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // runVerify is -verify.
 func runVerify(ctx context.Context, s *settings.Settings, p daemon.Process, set *options.Set) error {
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(verify.MemoryLimit)
-	}
+	limitAuditMemory(0)
 	args, omitted := set.Reprint(p.Args, func(name string) bool {
 		return strings.HasPrefix(name, "verify") || name == "snapshot.order.by"
 	})
 	report, err := audit(ctx, s, p, append([]string{settings.Program}, args...))
 	if err != nil {
-		return verifyError(err, s.Kafka.Security)
+		return verifyError(hintAtID(err, s, s.Verify.Where), s.Kafka.Security)
 	}
-	if len(report.Repairs) > 0 {
+	if len(report.Repairs) > 0 || report.DeadLetterCommand != "" {
 		report.OmittedOptions = omitted
 	}
 	write := report.Text
@@ -51,13 +55,45 @@ func runVerify(ctx context.Context, s *settings.Settings, p daemon.Process, set 
 	return nil
 }
 
+// limitAuditMemory leaves room for an audit and a further number of bytes.
+func limitAuditMemory(further int) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(verify.MemoryLimit + int64(min(further, math.MaxInt32)))
+	}
+}
+
 func audit(ctx context.Context, s *settings.Settings, p daemon.Process, command []string) (*verify.Report, error) {
+	source, err := auditedDatabase(ctx, s, s.Verify.Where)
+	if err != nil {
+		return nil, err
+	}
+	database, err := verify.OpenDatabase(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	defer database.Close()
+	reader := kafka.NewReader(s.Kafka)
+	defer reader.Close()
+	if err := reader.Connect(ctx, kafkaConnectTimeout); err != nil {
+		return nil, err
+	}
+	terminal := terminalOnly(p.Stderr)
+	defer fmt.Fprint(terminal, eraseLine)
+	config := auditConfig(s, reader, terminal)
+	config.Source, config.Command = database, command
+	return verify.Run(ctx, config)
+}
+
+// kafkaConnectTimeout leaves the time to report an unreachable cluster within ten seconds of the start.
+const kafkaConnectTimeout = 6 * time.Second
+
+func auditedDatabase(ctx context.Context, s *settings.Settings, where string) (verify.DatabaseConfig, error) {
 	config, err := s.Complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), s.Relay.Replication.Slot, s.MaxTopics))
 	if err != nil {
-		return nil, daemon.Configuration(err)
+		return verify.DatabaseConfig{}, daemon.Configuration(err)
 	}
-	config.Replication.Selection.Where = s.Verify.Where
-	database, err := verify.OpenDatabase(ctx, verify.DatabaseConfig{
+	config.Replication.Selection.Where = where
+	return verify.DatabaseConfig{
 		Replication: config.Replication,
 		Polling:     config.Polling,
 		Recover:     recoveryInEffect(ctx, s),
@@ -65,25 +101,31 @@ func audit(ctx context.Context, s *settings.Settings, p daemon.Process, command 
 		Registry:    config.Registry,
 		TimeColumn:  s.Verify.TimeColumn,
 		Wait:        s.Verify.Wait,
-	})
-	if err != nil {
-		return nil, err
-	}
-	defer database.Close()
-	reader := kafka.NewReader(s.Kafka)
-	defer reader.Close()
-	terminal := terminalOnly(p.Stderr)
-	defer fmt.Fprint(terminal, eraseLine)
-	return verify.Run(ctx, verify.Config{
-		Source:          database,
+	}, nil
+}
+
+func auditConfig(s *settings.Settings, reader verify.Kafka, terminal io.Writer) verify.Config {
+	return verify.Config{
 		Kafka:           reader,
 		DeadLetterTopic: s.Kafka.DeadLetters.Topic,
+		Connector:       s.Kafka.DeadLetters.Connector,
 		EventColumns:    []string{s.Router.RouteByField, s.Router.EventPayload},
 		EventTime:       s.Router.EventTimestamp != "",
 		Envelope:        envelopeFormat(s),
-		Command:         command,
 		Progress:        func(progress verify.Progress) { fmt.Fprint(terminal, eraseLine, progress) },
-	})
+	}
+}
+
+// bareID matches a condition that is probably an event's id.
+var bareID = regexp.MustCompile(`^[\w-]*\d[\w-]*$`)
+
+// hintAtID completes PostgreSQL's error for a condition that is only an id.
+func hintAtID(err error, s *settings.Settings, condition string) error {
+	if !errors.As(err, new(*pgconn.PgError)) || !bareID.MatchString(condition) {
+		return err
+	}
+	selection := replication.Quote(s.Router.EventID) + " = " + replication.Literal(condition)
+	return fmt.Errorf("%w; to select one event, use the condition %s", err, shell.Quote(selection))
 }
 
 func envelopeFormat(s *settings.Settings) verify.Envelope {
@@ -108,16 +150,22 @@ func terminalOnly(w io.Writer) io.Writer {
 
 // verifyError gives an incomplete audit exit code 1 or 2. Code 3 always means missing, different or stale events.
 func verifyError(err error, security kafka.Security) error {
+	err = adviseReadACL(err, security)
 	code := daemon.Restart
-	switch {
-	case errors.Is(err, sarama.ErrTopicAuthorizationFailed):
-		advice := "grant this principal the Read and DescribeConfigs ACLs on the topic"
-		if security.SASLMechanism == awsauth.MSKMechanism {
-			advice = awsauth.AllowOnTopic("TOPIC", "Read", "DescribeConfigs")
-		}
-		code, err = daemon.Config, fmt.Errorf("%w; %s", err, advice)
-	case daemon.Code(err) == daemon.Config, errors.As(err, new(*kafka.ConfigError)):
+	if daemon.Code(err) == daemon.Config || errors.As(err, new(*kafka.ConfigError)) {
 		code = daemon.Config
 	}
 	return &daemon.ExitError{Code: code, Err: fmt.Errorf("verify: %w", err)}
+}
+
+// adviseReadACL adds the remedy to an audit's authorization error.
+func adviseReadACL(err error, security kafka.Security) error {
+	if !errors.Is(err, sarama.ErrTopicAuthorizationFailed) {
+		return err
+	}
+	advice := "grant this principal the Read and DescribeConfigs ACLs on the topic"
+	if security.SASLMechanism == awsauth.MSKMechanism {
+		advice = awsauth.AllowOnTopic("TOPIC", "Read", "DescribeConfigs")
+	}
+	return daemon.Configuration(fmt.Errorf("%w; %s", err, advice))
 }

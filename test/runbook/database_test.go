@@ -58,7 +58,8 @@ func testEndLongTransaction(t *testing.T, s *section) {
 	_, err := conn.Exec(o.Context(), `BEGIN; `+o.InsertSQL())
 	o.must(err)
 	pid := fmt.Sprint(conn.PgConn().PID())
-	second := o.Relay("-slot.name", "second", "-slot.create", "-route.topic.replacement", o.Topic("second")).Listening(t)
+	second := o.Relay("-slot.name", "second", "-slot.create", "-slot.recover=false", "-transactional.id=",
+		"-route.topic.replacement", o.Topic("second")).Listening(t)
 	second.Await(t, 0, "replication slot creation is blocked by an open transaction")
 
 	o.requireOutput(pid, "idle in transaction", "forgotten")
@@ -93,6 +94,7 @@ func testStopPublishingUpdates(t *testing.T, s *section) {
 		update  = `UPDATE outbox SET type = 'Processed' WHERE id = (SELECT id FROM outbox LIMIT 1)`
 	)
 	o := newOperator(t, s, deployment.Config{})
+	o.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert, update')`)
 	o.Exec(update)
 	o.awaitMetricAbove(ignored, 0)
 	o.next()

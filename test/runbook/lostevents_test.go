@@ -8,13 +8,14 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
-	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 )
 
 const (
-	manualRecovery = "Manual recovery"
-	exitOperator   = 3
+	manualRecovery  = "Manual recovery"
+	withoutRecovery = "Setups without slot recovery"
+	missingEvents   = "Looking for missing events"
+	exitOperator    = 3
 
 	plainTable = `CREATE TABLE outbox (` + deployment.Columns + `, PRIMARY KEY (id))`
 )
@@ -65,7 +66,7 @@ func testManualRecovery(t *testing.T, s *section) {
 			if !known {
 				t.Fatal("no test executes this row; add it to tableKinds")
 			}
-			o := newOperator(t, s, kind.config)
+			o := newManualOperator(t, s, kind.config)
 			before := o.Committed()
 			o.AwaitWrites()
 			o.setSinceToNow()
@@ -80,6 +81,7 @@ func testManualRecovery(t *testing.T, s *section) {
 				}
 			})
 			o.relay.MustEnd(t, exitOperator)
+			o.prepareByHand()
 			o.recoverManually()
 
 			report := o.Judge()
@@ -113,10 +115,16 @@ func (o *operator) shuffleFreeSpace() {
 	o.AwaitWrites()
 }
 
+// prepareByHand does what -setup would have done for a manual recovery.
+func (o *operator) prepareByHand() {
+	o.t.Helper()
+	o.visit(withoutRecovery)
+	o.SetUpPruner()
+}
+
 // recoverManually executes the steps after the first. SINCE must be set, and the relay stopped.
 func (o *operator) recoverManually() {
 	o.t.Helper()
-	o.SetUpPruner()
 	newest := deployment.Query[string](o.Deployment, o.InsertSQL()+` RETURNING id::text`)
 	o.next() // SINCE
 	o.next() // ROWS and ORDER
@@ -128,7 +136,7 @@ func (o *operator) recoverManually() {
 	o.next() // start the relay
 	o.requireOutput("OK: all")
 	if deployment.Query[bool](o.Deployment, `SELECT to_regclass('outbox_relay') IS NOT NULL`) {
-		o.Await(`SELECT checkpoint_at IS NOT NULL AND NOT fresh FROM outbox_relay`)
+		o.awaitCheckpoint()
 	}
 	o.next() // release the rows for pruning
 	if deployment.Query[bool](o.Deployment, `SELECT EXISTS (SELECT FROM outbox WHERE id = $1::text::uuid)`, newest) {
@@ -139,7 +147,7 @@ func (o *operator) recoverManually() {
 // A slot that is lost between the setup of -slot.recover and its first checkpoint needs the manual recovery too.
 func TestManualRecoveryBeforeFirstCheckpoint(t *testing.T) {
 	t.Parallel()
-	o := newOperator(t, findSection(t, manualRecovery), deployment.Config{})
+	o := newManualOperator(t, findSection(t, manualRecovery), deployment.Config{})
 	o.setSinceToNow()
 	o.relay.Stop(t)
 	o.AwaitWrites()
@@ -148,58 +156,90 @@ func TestManualRecoveryBeforeFirstCheckpoint(t *testing.T) {
 	o.AwaitWrites()
 	o.DropSlot()
 	o.Relay().MustEnd(t, exitOperator)
+	o.SetUpPruner()
 	o.recoverManually()
 	o.RequireDelivered()
 }
 
+// The page's own ROWS and ORDER fit a table from -setup, whose created_at is the start of the transaction.
+func TestManualRecoveryInProductionSetup(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, findSection(t, manualRecovery), deployment.Config{})
+	o.setSinceToNow()
+	o.relay.Stop(t)
+	o.writeOverlapping("order", 1)
+	o.DropSlot()
+	o.recoverManually()
+	o.RequireDelivered()
+	o.requireNewestLast()
+	o.requireVersions("order", 1, 2)
+}
+
 func testSlotCreated(t *testing.T, s *section) {
 	o := newOperator(t, s, deployment.Config{})
+	o.Outage(func() {
+		o.writeOverlapping("order", 1)
+		o.DropSlot()
+	})
+	o.relay.Await(t, 0, "slot recovery complete")
+	o.requireOutput("OK: all")
+	o.RequireDelivered()
+	o.requireVersions("order", 1, 2)
+}
+
+func testRepairPublication(t *testing.T, s *section) {
+	o := newOperator(t, s, deployment.Config{})
+	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	o.writeOverlapping("order", 1)
+	o.relay.Await(t, 0, recoveryStarted)
+	o.next()
+	o.relay.Await(t, 0, "slot recovery complete")
+	o.requireComplete()
+	o.requireNewestLast()
+}
+
+const recoveryStarted = "slot recovery started; events since the last checkpoint may be duplicated"
+
+// After a repaired publication, the audit's own command sends the missing events.
+func testGrantSelect(t *testing.T, s *section) {
+	o := newManualOperator(t, s, deployment.Config{})
+	o.unpublishForAWhile()
+	o.StopWriting()
+	o.next()
+	report := o.visit(missingEvents)
+	o.MustShell(advised(t, report, "outbox-relay ") + " -resend.confirm")
+	o.requireComplete()
+	o.requireNewestLast()
+}
+
+func (o *operator) unpublishForAWhile() {
+	o.t.Helper()
+	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	if reason := o.relay.AwaitRed(o.t, deployment.Timeout); !strings.Contains(reason, "publication") {
+		o.t.Fatalf("/readyz reports %s", reason)
+	}
+	o.AwaitWrites()
+	o.visit("Repairing the publication")
+	o.relay.AwaitReady(o.t)
+}
+
+// Both causes that the section names leave a healthy slot, and one manual recovery repairs them.
+func testSlotReplaced(t *testing.T, s *section) {
+	o := newManualOperator(t, s, deployment.Config{})
 	o.setSinceToNow()
+	o.unpublishForAWhile()
 	o.relay.Stop(t)
 	o.AwaitWrites()
 	o.DropSlot()
 	o.relay = o.Relay("-slot.create").Streaming(t)
 	o.AwaitWrites()
+	o.prepareByHand()
 	o.requireOutput("FAILED")
 
 	o.follow(manualRecovery)
+	o.set("ORDER", "created_at, cmin::text::bigint")
 	o.relay.Stop(t)
 	o.recoverManually()
 	o.requireComplete()
 	o.requireNewestLast()
-}
-
-func testRepairPublication(t *testing.T, s *section) {
-	o := newOperator(t, s, deployment.Config{})
-	o.setSinceToNow()
-	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
-	if reason := o.relay.AwaitRed(t, deployment.Timeout); !strings.Contains(reason, "publication") {
-		t.Fatalf("/readyz reports %s", reason)
-	}
-	o.AwaitWrites()
-	o.next()
-	o.relay.AwaitReady(t)
-
-	o.follow(manualRecovery)
-	o.relay.Stop(t)
-	o.recoverManually()
-	o.requireComplete()
-	o.requireNewestLast()
-}
-
-func testResendDeadLetters(t *testing.T, s *section) {
-	deadTopic := kafkatest.UniquePrefix(t) + "dead"
-	kafkatest.Topic(t, kafkatest.Shared(t), deadTopic, 1)
-	o := newOperator(t, s, deployment.Config{Options: []string{"errors.tolerance=all", "errors.deadletterqueue.topic.name=" + deadTopic}})
-	o.setSinceToNow()
-	o.relay.Stop(t)
-	o.relay = o.Relay("-max.request.size", "20000").Streaming(t)
-	large := strings.Replace(o.InsertSQL(), `'{"version": 1}'`, `jsonb_build_object('version', 1, 'text', repeat('x', 30000))`, 1)
-	id := deployment.Query[string](o.Deployment, large+` RETURNING id::text`)
-	o.must(o.Read(deadTopic).WaitFor(o.Context(), []judge.Committed{{ID: id}}))
-
-	o.relay.Stop(t)
-	o.relay = o.Relay().Streaming(t)
-	o.next()
-	o.requireComplete()
 }

@@ -1,5 +1,5 @@
-// Package runbook_test executes the procedures of docs/runbook.md from the page's own text. Each
-// test causes the failure that a section describes, while an application writes, runs the
+// Package runbook_test executes the procedures of docs/runbook.md and docs/incidents.md from their own text.
+// Each test causes the failure that a section describes, while an application writes, runs the
 // section's code blocks, and checks the outcome.
 package runbook_test
 

@@ -10,18 +10,21 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/shell"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 // procedures has a test for each section with code blocks. The test must execute all of them.
 var procedures = map[string]func(*testing.T, *section){
-	"Runbook":                   testHeadroomQuery,
+	"How urgent is it?":         testHeadroomQuery,
 	"OutboxRelayGone":           testDropRetiredSlot,
 	"Releasing the slot":        testReleaseSlot,
 	"Repairing the publication": testRepairPublication,
 	manualRecovery:              testManualRecovery,
 	"OutboxRelaySlotCreated":    testSlotCreated,
+	withoutRecovery:             testGrantSelect,
+	missingEvents:               testSlotReplaced,
 	"OutboxRelaySlotInDanger":   testRaiseWALLimit,
 	"Ending a long transaction": testEndLongTransaction,
 	"OutboxRelayDeadLetters":    testResendDeadLetters,
@@ -63,24 +66,57 @@ type operator struct {
 	pending   []block // not executed yet
 }
 
-// newOperator starts a relay and the application. The test fails unless it executes the whole section.
+// newOperator starts a relay and the application in the setup of docs/production.md. The test fails
+// unless it executes the whole section.
 func newOperator(t *testing.T, s *section, config deployment.Config) *operator {
+	t.Helper()
+	config.Options = append([]string{
+		"topic.creation.enable=true",
+		"transactional.id=" + kafkatest.UniquePrefix(t) + "outbox",
+		"table.fields.additional.placement=type:header:eventType",
+		"table.field.event.headers=headers",
+	}, config.Options...)
+	polls := slices.Contains(config.Options, "mode=polling")
+	if !polls {
+		config.Options = append(config.Options, "slot.recover=true")
+	}
+	o := &operator{Deployment: deployment.Recommended(t, config), t: t, pending: s.blocks}
+	o.relay = o.Relay().Streaming(t)
+	if !polls {
+		o.awaitCheckpoint()
+	}
+	o.begin()
+	return o
+}
+
+// newManualOperator is newOperator for a database that was prepared by hand, without slot recovery.
+func newManualOperator(t *testing.T, s *section, config deployment.Config) *operator {
 	t.Helper()
 	if config.Table == "" {
 		config.Table = timedTable
 	}
 	o := &operator{Deployment: deployment.New(t, config), t: t, pending: s.blocks}
-	t.Cleanup(func() {
-		if len(o.pending) > 0 && !t.Failed() {
-			t.Errorf("this block was not executed:\n%s", o.pending[0].text)
-		}
-	})
 	o.shareConfig()
 	o.CreateSlot()
 	o.relay = o.Relay().Streaming(t)
+	o.begin()
+	return o
+}
+
+func (o *operator) begin() {
+	o.t.Helper()
+	o.t.Cleanup(func() {
+		if len(o.pending) > 0 && !o.t.Failed() {
+			o.t.Errorf("this block was not executed:\n%s", o.pending[0].text)
+		}
+	})
 	o.StartWriting()
 	o.AwaitDelivery()
-	return o
+}
+
+func (o *operator) awaitCheckpoint() {
+	o.t.Helper()
+	o.Await(`SELECT bool_and(mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT fresh) FROM outbox_relay`)
 }
 
 // sharedConfig is the one file that the manual gives to both programs.
@@ -95,6 +131,13 @@ func (o *operator) shareConfig() {
 // follow continues with a section that the current one links to.
 func (o *operator) follow(heading string) {
 	o.pending = append(o.pending, findSection(o.t, heading).blocks...)
+}
+
+// visit executes the only block of another section.
+func (o *operator) visit(heading string) (output string) {
+	o.t.Helper()
+	o.pending = append(slices.Clone(findSection(o.t, heading).blocks), o.pending...)
+	return o.next()
 }
 
 func (o *operator) set(name, value string) {
@@ -158,19 +201,16 @@ func (o *operator) startRelay(b block) {
 
 func (o *operator) startProgram(b block) *procs.Proc {
 	o.t.Helper()
-	config := procs.Config{Path: "bash", Args: []string{"-euc", o.variables + "exec " + b.text}, Dir: o.Dir, Env: o.Env()}
+	last := strings.LastIndex(strings.TrimRight(b.text, "\n"), "\n") + 1 // earlier lines prepare its configuration
+	script := o.variables + b.text[:last] + "exec " + b.text[last:]
+	config := procs.Config{Path: "bash", Args: []string{"-euc", script}, Dir: o.Dir, Env: o.Env()}
 	return proctest.StartProgram(o.t, config)
 }
 
 // requireOutput executes the next block, whose output must contain each of the words.
 func (o *operator) requireOutput(words ...string) {
 	o.t.Helper()
-	output := o.next()
-	for _, word := range words {
-		if !strings.Contains(output, word) {
-			o.t.Fatalf("%q is not in the output:\n%s", word, output)
-		}
-	}
+	requireWords(o.t, o.next(), words...)
 }
 
 // requireComplete requires every event to have arrived, in any order.

@@ -11,8 +11,7 @@ const prunerPass = `outbox-pruner -config outbox.conf -once`
 
 func testRestorePrunerPrivileges(t *testing.T, s *section) {
 	o := newOperator(t, s, deployment.Config{})
-	o.SetUpPruner()
-	o.Exec(`REVOKE ALL ON outbox, outbox_pruner FROM outbox_pruner`)
+	o.Exec(`REVOKE DELETE ON outbox FROM outbox_relay; REVOKE ALL ON outbox_pruner FROM outbox_relay`)
 	if output, code := o.Shell(prunerPass); code == 0 {
 		t.Fatalf("the pruner works without privileges:\n%s", output)
 	}
@@ -22,9 +21,12 @@ func testRestorePrunerPrivileges(t *testing.T, s *section) {
 }
 
 func testReleaseUnprovenRows(t *testing.T, s *section) {
-	o := newOperator(t, s, deployment.Config{})
+	o := newManualOperator(t, s, deployment.Config{})
 	oldest := o.Committed()[0].ID
-	o.SetUpPruner()
+	o.relay.Stop(t)
+	o.SetUp("-slot.recover") // the existing rows have no position
+	o.relay = o.Relay().Streaming(t)
+	o.awaitCheckpoint()
 	if output := o.MustShell(prunerPass); !strings.Contains(output, "without proof of delivery") {
 		t.Fatalf("the pruner reports no unproven rows:\n%s", output)
 	}

@@ -13,7 +13,7 @@ func TestRecoverySetupGuide(t *testing.T) {
 	for _, s := range readPage(t, "../../docs/recovery.md") {
 		guide.blocks = append(guide.blocks, s.blocks...)
 	}
-	o := newOperator(t, guide, deployment.Config{})
+	o := newManualOperator(t, guide, deployment.Config{})
 	o.next()
 	o.relay.Stop(t)
 	o.next()

@@ -17,9 +17,21 @@ type resending struct {
 }
 
 func (r *resending) declare(g *options.Group) {
-	g.String(&r.Where, "resend", "", "resend the rows that match an SQL `condition` (true for all), and exit", options.NotEmpty(), options.Verbatim())
+	g.String(&r.Where, "resend", "",
+		"resend the rows that match an SQL `condition` (true for all), and exit; dead-letters selects the dead-lettered events and the later events of their keys",
+		options.NotEmpty(), options.Verbatim())
 	options.Parsed(g, &r.Prefix, "resend.topic.prefix", "", "`prefix` for the topics of resent events", topicPart)
 	g.Bool(&r.Confirmed, "resend.confirm", false, "do not ask for confirmation")
+}
+
+// DeadLetters reports whether -resend selects dead letters instead of the rows of a condition.
+func (r *resending) DeadLetters() bool { return r.Where == verify.ResendDeadLetters }
+
+// WithoutResend returns the settings with which the relay routed the events in the first place.
+func (s *Settings) WithoutResend() *Settings {
+	original := *s
+	original.Resend = resending{}
+	return &original
 }
 
 func topicPart(text string) (string, error) { return text, schema.CheckTopicName(text + "x") }
@@ -28,6 +40,9 @@ func topicPart(text string) (string, error) { return text, schema.CheckTopicName
 func (s *Settings) checkResend() error {
 	if s.Resend.Where != "" && s.Relay.Replication.Tables.None {
 		return errors.New("resend: requires an outbox table; messages from pg_logical_emit_message exist only in the WAL")
+	}
+	if s.Resend.DeadLetters() && s.Kafka.DeadLetters.Topic == "" {
+		return errors.New("resend: dead-letters needs the relay's errors.tolerance=all and errors.deadletterqueue.topic.name")
 	}
 	return nil
 }

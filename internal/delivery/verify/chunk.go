@@ -23,6 +23,7 @@ type event struct {
 	found        bool // a record has its id
 	equal        bool // and one such record has its content
 	deadLettered bool
+	resentLast   bool // -resend wrote its last record
 }
 
 // chunk is a bounded run of rows with an open-addressing index by id. A Go map would double its size.

@@ -84,8 +84,10 @@ func (d *Database) addTable(ctx context.Context, found *start.Table) (err error)
 
 // Scan implements Source.
 func (d *Database) Scan(ctx context.Context, visit func(*Row) error) error {
+	selection := d.cfg.Replication.Selection
+	selection.OrderBy = "" // ranks give the order without a sort
 	for _, t := range d.tables {
-		err := d.scanTable(ctx, t, visit)
+		err := d.scanTable(ctx, t, selection, visit)
 		if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
 			return replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
 		}
@@ -104,10 +106,8 @@ func (d *Database) Count(ctx context.Context, table *Table, condition string) (r
 	return rows, err
 }
 
-func (d *Database) scanTable(ctx context.Context, t *sourceTable, visit func(*Row) error) error {
+func (d *Database) scanTable(ctx context.Context, t *sourceTable, selection replication.Selection, visit func(*Row) error) error {
 	extra := []string{t.rankSQL(), "xmin", t.createdSQL(), "coalesce(" + d.pending + ", true)::int"}
-	selection := d.cfg.Replication.Selection
-	selection.OrderBy = "" // ranks give the order without a sort
 	sql := "SELECT " + replication.ColumnsSQL(t.rel) + ", " + strings.Join(extra, ", ") + " FROM " + t.from + selection.SQL(t.shard)
 	columns := len(t.rel.Columns)
 	result := *t.rel
@@ -118,7 +118,7 @@ func (d *Database) scanTable(ctx context.Context, t *sourceTable, visit func(*Ro
 			return err
 		}
 		row.ID, row.Key, row.Record = t.router.Route(values[:columns])
-		row.InvalidTopic, row.DeadLetter = nil, nil
+		row.InvalidTopic, row.DeadLetter, row.values = nil, nil, values[:columns]
 		if row.Record == nil {
 			row.DeadLetter = t.router.DeadLetter(values[:columns])
 		} else if schema.CheckTopicName(row.Record.Topic) != nil {

@@ -11,12 +11,21 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-func (a *audit) readDeadLetters(ctx context.Context) error {
-	if a.cfg.DeadLetterTopic == "" {
-		return nil
+// deadLetterPartitions returns none if the relay has not created the topic yet.
+func (c *Config) deadLetterPartitions(ctx context.Context) ([]kafkaread.Partition, error) {
+	if c.DeadLetterTopic == "" {
+		return nil, nil
 	}
-	partitions, err := a.cfg.Kafka.Partitions(ctx, a.cfg.DeadLetterTopic)
-	if err != nil && !errors.Is(err, kafkaread.ErrUnknownTopic) {
+	partitions, err := c.Kafka.Partitions(ctx, c.DeadLetterTopic)
+	if errors.Is(err, kafkaread.ErrUnknownTopic) {
+		return nil, nil
+	}
+	return partitions, err
+}
+
+func (a *audit) readDeadLetters(ctx context.Context) error {
+	partitions, err := a.cfg.deadLetterPartitions(ctx)
+	if err != nil {
 		return err
 	}
 	var rec router.Record
@@ -27,7 +36,7 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 		}
 		err = a.cfg.Kafka.Read(ctx, p, offsets, func(fetched kafkaread.Record) error {
 			convert(fetched, &rec)
-			a.matchDeadLetter(&rec)
+			a.addDeadLetter(locationOf(p, fetched, &rec), &rec)
 			return nil
 		})
 		if err != nil {
@@ -37,26 +46,63 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 	return nil
 }
 
-// matchDeadLetter matches by id and content, because ids are unique only within a table. If the dead
-// letter names a valid topic, that must match too.
-func (a *audit) matchDeadLetter(rec *router.Record) {
+func (a *audit) addDeadLetter(at Location, rec *router.Record) {
 	a.count(&a.progress.Records)
 	if rec.ID() == nil {
 		return
 	}
+	owners := a.matchDeadLetter(rec)
+	if len(owners) == 0 {
+		// The options or the row may have been fixed since. That proves too little for an audit,
+		// but it is worth showing, and at worst costs a redrive a duplicate.
+		owners = a.undeliveredWithID(rec)
+		if a.census != nil && !a.census.wroteDeadLetter(rec) {
+			return
+		}
+	}
+	for _, i := range owners {
+		e := &a.chunk.events[i]
+		if a.census != nil {
+			e.deadLettered = true
+			a.census.setOwned(at.Partition, at.Offset)
+		}
+		if a.located != nil && !e.found {
+			a.located.addDeadLetter(len(a.verdicts)+i, at, rec)
+		}
+	}
+}
+
+// matchDeadLetter matches by id and content, because ids are unique only within a table. If the dead
+// letter names a valid topic, that must match too. It returns the indexes of the events that it may stand for.
+func (a *audit) matchDeadLetter(rec *router.Record) (owners []int) {
 	stage, intended := rec.Header("__connect.errors.stage"), rec.Header("__connect.errors.topic")
 	routed := stage != nil && intended != nil && string(stage.Value) != kafka.StageRoute
 	for i := range a.chunk.withID(a.hasher.id(rec.ID())) {
 		e := &a.chunk.events[i]
 		topic := a.targets[e.target].topic.Topic
-		if e.found || e.deadLettered || routed && topic != "" && topic != string(intended.Value) {
+		if routed && topic != "" && topic != string(intended.Value) {
 			continue
 		}
-		if e.deadLetter == a.hasher.rejectedRecord(rec) || e.deadLetter == a.hasher.rejectedRow(rec, a.cfg.EventColumns) {
+		if e.deadLetter != a.hasher.rejectedRecord(rec) && e.deadLetter != a.hasher.rejectedRow(rec, a.cfg.EventColumns) {
+			continue
+		}
+		if !e.found && !e.deadLettered {
 			e.deadLettered = true
-			return // it stands for one row
+			return []int{i} // it stands for one row
+		}
+		owners = append(owners, i)
+	}
+	return owners
+}
+
+// undeliveredWithID returns the indexes of the events with a dead letter's id that the relay has not delivered itself.
+func (a *audit) undeliveredWithID(rec *router.Record) (events []int) {
+	for i := range a.chunk.withID(a.hasher.id(rec.ID())) {
+		if a.chunk.events[i].arrival == 0 {
+			events = append(events, i)
 		}
 	}
+	return events
 }
 
 // deadLetterOf returns the hash of the dead letter that a row would have.

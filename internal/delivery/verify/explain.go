@@ -13,7 +13,7 @@ const maxExamples = 5
 var errScanOrder = errors.New("the second scan returned other rows or another order than the first; use a condition without volatile functions, and run it again")
 
 func (a *audit) report(ctx context.Context) (*Report, error) {
-	report := &Report{}
+	report := &Report{Events: a.located}
 	if slices.ContainsFunc(a.verdicts, func(v verdict) bool { return v != matching }) {
 		var err error
 		if report.Repairs, err = a.explain(ctx); err != nil {
@@ -28,12 +28,37 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		t.OnlyInKafka = max(0, t.records-t.hits)
 		report.add(t.TopicReport)
 	}
+	if report.Total.DeadLettered > 0 {
+		report.DeadLetterCommand = commandLine(a.cfg.Command, "-resend", ResendDeadLetters)
+	}
 	return report, nil
 }
 
-// explain scans the rows again to count and name those that do not match, and to plan their repair.
+// explain counts and names the rows that do not match, and plans their repair.
 func (a *audit) explain(ctx context.Context) ([]Repair, error) {
 	var plans repairPlans
+	err := a.rescan(ctx, func(n int, t *topic, row *Row) {
+		v := a.verdicts[n]
+		if (v == missing || v == stale) && row.Pending {
+			v = pending
+		}
+		if v == missing || v == different || v == stale {
+			plans.add(row)
+		}
+		if v != matching {
+			t.tally(v)
+			a.addExample(t, v, row, a.differences[n])
+		}
+		a.located.setVerdict(n, v)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return plans.repairs(ctx, a.cfg.Source, a.cfg.Command)
+}
+
+// rescan visits the rows again, each with its index into a.verdicts.
+func (a *audit) rescan(ctx context.Context, visit func(n int, t *topic, row *Row)) error {
 	var scanOrder uint64
 	next := 0
 	err := a.cfg.Source.Scan(ctx, func(row *Row) error {
@@ -43,27 +68,14 @@ func (a *audit) explain(ctx context.Context) ([]Repair, error) {
 		if next == len(a.verdicts) || t == nil {
 			return errScanOrder
 		}
-		v := a.verdicts[next]
-		if (v == missing || v == stale) && row.Pending {
-			v = pending
-		}
-		if v == missing || v == different || v == stale {
-			plans.add(row)
-		}
-		if v != matching {
-			t.tally(v)
-			a.addExample(t, v, row, a.differences[next])
-		}
+		visit(next, t, row)
 		next++
 		return nil
 	})
-	if err != nil {
-		return nil, err
+	if err == nil && scanOrder != a.scanOrder {
+		return errScanOrder
 	}
-	if scanOrder != a.scanOrder {
-		return nil, errScanOrder
-	}
-	return plans.repairs(ctx, a.cfg.Source, a.cfg.Command)
+	return err
 }
 
 func (t *topic) tally(v verdict) {

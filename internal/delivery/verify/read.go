@@ -43,7 +43,9 @@ func (a *audit) readPartition(ctx context.Context, t *topic, p *partition) error
 		unaccounted--
 		p.next = fetched.Offset + 1
 		convert(fetched, &rec)
-		a.matchRecord(t, p, &rec)
+		if i := a.matchRecord(t, p, &rec); i >= 0 && a.located != nil {
+			a.located.addRecord(len(a.verdicts)+i, locationOf(p.Partition, fetched, &rec))
+		}
 		return nil
 	})
 	switch {
@@ -80,7 +82,8 @@ func convert(fetched kafkaread.Record, rec *router.Record) {
 	}
 }
 
-func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) {
+// matchRecord returns the index of the record's event in the chunk, or -1.
+func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) int {
 	a.count(&a.progress.Records)
 	t.records++
 	i, original := -1, rec.Header(ResentHeader) == nil
@@ -96,7 +99,7 @@ func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) {
 		}
 	}
 	if i < 0 {
-		return
+		return i
 	}
 	e := &a.chunk.events[i]
 	t.hits++
@@ -104,7 +107,7 @@ func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) {
 		t.Duplicates++
 	}
 	a.chunk.records++
-	e.found, e.lastRecord = true, a.chunk.records
+	e.found, e.lastRecord, e.resentLast = true, a.chunk.records, !original
 	if e.target != p.target && e.target != t.anyPartition {
 		t.OtherPartition++
 	}
@@ -117,6 +120,7 @@ func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) {
 		e.equal = a.hasher.content(rec) == e.content
 		a.sampleDifference(t, len(a.verdicts)+i, e.equal, rec)
 	}
+	return i
 }
 
 // sampleDifference keeps the digests of some different records, to name the differing parts later.

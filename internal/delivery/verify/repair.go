@@ -69,10 +69,7 @@ func (plans *repairPlans) add(row *Row) {
 func (plans repairPlans) repairs(ctx context.Context, source Source, command []string) ([]Repair, error) {
 	var repairs []Repair
 	for _, p := range plans {
-		r := Repair{Table: p.table.Name, Condition: p.condition(), OrderBy: p.table.orderBy(), ExactOrder: p.table.Order == DeclaredOrder}
-		if p.table.PositionColumn != "" && p.rank == 0 { // rows older than the column
-			r.ExactOrder = false
-		}
+		r := Repair{Table: p.table.Name, Condition: p.condition(), OrderBy: p.table.orderBy(), ExactOrder: p.exactOrder()}
 		rows, err := source.Count(ctx, p.table, r.Condition)
 		if err != nil {
 			return nil, fmt.Errorf("count the rows of %s to resend: %w", r.Table, err)
@@ -82,14 +79,24 @@ func (plans repairPlans) repairs(ctx context.Context, source Source, command []s
 		if p.table.OneOfSeveral {
 			words = append(words, "-table.include.list", regexp.QuoteMeta(r.Table))
 		}
-		words = append(words, "-resend", r.Condition, "-snapshot.order.by", r.OrderBy)
-		for i := range words {
-			words[i] = shell.Quote(words[i])
-		}
-		r.Command = strings.Join(words, " ")
+		r.Command = commandLine(words, "-resend", r.Condition, "-snapshot.order.by", r.OrderBy)
 		repairs = append(repairs, r)
 	}
 	return repairs, nil
+}
+
+// commandLine returns a command with further arguments, quoted for a shell.
+func commandLine(command []string, args ...string) string {
+	words := slices.Concat(command, args)
+	for i := range words {
+		words[i] = shell.Quote(words[i])
+	}
+	return strings.Join(words, " ")
+}
+
+// exactOrder reports that the rows have a declared order, and that none is older than the position column.
+func (p *repairPlan) exactOrder() bool {
+	return p.table.Order == DeclaredOrder && (p.table.PositionColumn == "" || p.rank != 0)
 }
 
 func (p *repairPlan) condition() string {

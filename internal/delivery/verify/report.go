@@ -75,6 +75,10 @@ type Report struct {
 	Total    Counts        `json:"total"`
 	Topics   []TopicReport `json:"topics"`
 	Repairs  []Repair      `json:"resend,omitempty"`
+	// Events lists each event of a selection of up to 20 rows.
+	Events []Event `json:"events,omitempty"`
+	// DeadLetterCommand resends the dead-lettered events, also those outside the selection.
+	DeadLetterCommand string `json:"resend_dead_letters,omitempty"`
 	// OmittedOptions hold secrets and must be added to the repair commands.
 	OmittedOptions []string `json:"resend_omitted_options,omitempty"`
 }

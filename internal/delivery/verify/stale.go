@@ -13,6 +13,8 @@ type suspect struct {
 	newest uint32 // index into chunk.events
 	last   uint32 // the event of the key's last record that has a selected row
 
+	hadDeadLetter bool // one of the key's delivered events has a dead letter
+
 	// Set by readKeyEnds.
 	partition  *partition
 	scattered  bool // the key has records in several partitions, so none is its last
@@ -64,6 +66,11 @@ func (t *topic) precedes(older, newer *event) bool {
 // markStale changes the verdict of each matching event whose key ends on an older one.
 func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect, verdicts []verdict) error {
 	topicOf := func(s *suspect) *topic { return a.targets[a.chunk.events[s.newest].target].topic }
+	for i := range a.chunk.events {
+		if e := &a.chunk.events[i]; e.deadLettered && e.found && suspects[e.key] != nil {
+			suspects[e.key].hadDeadLetter = true
+		}
+	}
 	read := map[*topic]bool{}
 	for _, s := range suspects {
 		t := topicOf(s)
@@ -79,6 +86,9 @@ func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect, ver
 			verdicts[s.newest] = behindOpenTransaction
 		default:
 			verdicts[s.newest] = stale
+			if a.staleEnds != nil && a.chunk.events[s.last].resentLast {
+				a.staleEnds[len(a.verdicts)+int(s.last)] = s.hadDeadLetter
+			}
 		}
 	}
 	return nil

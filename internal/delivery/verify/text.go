@@ -38,11 +38,18 @@ func (r *Report) Text(w io.Writer) error {
 			fmt.Fprintf(out, "\n%s:\n  %s\n", t.label(), strings.Join(details, "\n  "))
 		}
 	}
+	r.writeEvents(out)
 	if slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return t.Matching > 1 && !t.OrderKnown }) {
 		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: that check needs a position column or -snapshot.order.by, and one table per topic.")
 	}
 	fmt.Fprintf(out, "\n%s\n", r.Summary())
 	r.writeRepairs(out)
+	if r.DeadLetterCommand != "" {
+		fmt.Fprintf(out, "To send all dead-lettered events and the later events of their keys, fix the cause and run:\n\t%s\n", r.DeadLetterCommand)
+	}
+	if len(r.OmittedOptions) > 0 {
+		fmt.Fprintf(out, "Add the options that were left out because they contain secrets: %s.\n", strings.Join(r.OmittedOptions, ", "))
+	}
 	return out.Flush()
 }
 
@@ -87,6 +94,17 @@ func (t *TopicReport) details() []string {
 	return lines
 }
 
+func (r *Report) writeEvents(w io.Writer) {
+	if len(r.Events) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	severalTables := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Table != r.Events[0].Table })
+	for _, e := range r.Events {
+		e.writeText(w, severalTables)
+	}
+}
+
 func (r *Report) writeRepairs(w io.Writer) {
 	if len(r.Repairs) == 0 {
 		return
@@ -109,8 +127,5 @@ func (r *Report) writeRepairs(w io.Writer) {
 			fmt.Fprintf(w, "These rows of %s have no position, so overlapping transactions may be sorted wrongly. Use a better -snapshot.order.by if you have one.\n", repair.Table)
 		}
 	}
-	if len(r.OmittedOptions) > 0 {
-		fmt.Fprintf(w, "Add the options that were left out because they contain secrets: %s.\n", strings.Join(r.OmittedOptions, ", "))
-	}
-	fmt.Fprintln(w, "Events written during the resend can overtake it. If these keys are busy, use the runbook's manual recovery instead.")
+	fmt.Fprintln(w, "Events written during the resend can overtake it, so run -verify again afterwards.")
 }

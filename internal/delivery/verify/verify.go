@@ -3,7 +3,7 @@
 //
 // Rows are hashed into a chunk of bounded size, and the topics are read once per chunk. One verdict
 // byte per row outlives its chunk. If anything is wrong, a second scan of the same database snapshot
-// turns those verdicts into ids and a repair command.
+// turns those verdicts into ids and a repair command, or into the rows that a Redrive sends.
 package verify
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Row is an outbox row and the record that it routes to. It is valid only during a visit.
@@ -30,6 +31,8 @@ type Row struct {
 	// If Record is nil, one of these is what the relay would send to the dead-letter topic.
 	InvalidTopic *router.Record // the record, if only its topic name is invalid
 	DeadLetter   *router.Record // the row as JSON
+
+	values []schema.Datum
 }
 
 // Source is one snapshot of the outbox tables.
@@ -71,6 +74,7 @@ type Config struct {
 	Source          Source
 	Kafka           Kafka
 	DeadLetterTopic string
+	Connector       string // the name in this relay's dead letters
 	// EventColumns identify an unroutable row in a dead letter, together with its id and key.
 	EventColumns []string
 	// EventTime says that record timestamps come from a column, not from the producer's clock.
@@ -102,28 +106,45 @@ type audit struct {
 	scanOrder   uint64         // checksum of the ids in scan order
 	awaited     bool
 	progress    Progress
+	located     locator
+
+	// For a Redrive; otherwise nil.
+	census *census
+	// staleEnds has the resent events that end a stale key, by scan order, and whether that key has a dead letter.
+	staleEnds map[int]bool
 }
+
+var errNoRows = replication.Configuration.Problem("condition",
+	"no outbox row matches the condition, so there is nothing to compare; events whose rows were deleted cannot be verified")
 
 // Run performs the audit. An error means that it could not be completed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	a := &audit{
+	a := newAudit(cfg)
+	if err := a.compare(ctx); err != nil {
+		return nil, err
+	}
+	return a.report(ctx)
+}
+
+func newAudit(cfg Config) *audit {
+	return &audit{
 		cfg:         cfg,
 		hasher:      newHasher(cfg.Envelope),
 		chunk:       newChunk(cmp.Or(cfg.ChunkRows, defaultChunkRows)),
 		topics:      map[string]*topic{},
 		differences: map[int]digest{},
 	}
-	if err := cfg.Source.Scan(ctx, func(row *Row) error { return a.addRow(ctx, row) }); err != nil {
-		return nil, err
+}
+
+// compare gives each row its verdict.
+func (a *audit) compare(ctx context.Context) error {
+	if err := a.cfg.Source.Scan(ctx, func(row *Row) error { return a.addRow(ctx, row) }); err != nil {
+		return err
 	}
 	if len(a.chunk.events) == 0 {
-		return nil, replication.Configuration.Problem("condition",
-			"no outbox row matches the condition, so there is nothing to compare; events whose rows were deleted cannot be verified")
+		return errNoRows
 	}
-	if err := a.compareChunk(ctx); err != nil {
-		return nil, err
-	}
-	return a.report(ctx)
+	return a.compareChunk(ctx)
 }
 
 func (a *audit) addRow(ctx context.Context, row *Row) error {
@@ -139,6 +160,7 @@ func (a *audit) addRow(ctx context.Context, row *Row) error {
 		return err
 	}
 	t.noteRow(row)
+	a.located = a.located.withRow(len(a.verdicts)+len(a.chunk.events)+1, row)
 	e := event{rank: row.Rank, txn: row.Txn, created: row.Created, target: t.targetOf(row.Record)}
 	if a.cfg.DeadLetterTopic != "" {
 		e.deadLetter = a.deadLetterOf(row)
@@ -195,7 +217,7 @@ func (a *audit) compareChunk(ctx context.Context) error {
 		}
 		suspects = a.findSuspects()
 	}
-	if a.chunk.hasAbsent() {
+	if a.chunk.hasAbsent() || a.census != nil {
 		if err := a.readDeadLetters(ctx); err != nil {
 			return err
 		}

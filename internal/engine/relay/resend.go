@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
@@ -21,58 +24,161 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// SelectResent makes the snapshot one of the rows that fit a condition. A table that is polled knows its
-// order, and which events have yet to come for the first time.
-func (c *Config) SelectResent(ctx context.Context, where string) error {
-	mode, _, err := c.ModeNow(ctx)
-	chosen := &c.Replication.Selection
-	chosen.Where = where
-	if mode == polling.Polls {
-		chosen.Where = "(" + where + "\n) AND " + c.Polling.Delivered()
-		chosen.OrderBy = cmp.Or(chosen.OrderBy, replication.Quote(c.Polling.Position))
-	}
-	return err
+// Preview says what a resend would send.
+type Preview struct {
+	Topics      map[string]int // events by topic; "" for those of which no record can be made
+	Undelivered int            // matching rows that are left to the relay, which has not sent them yet
+	OrderBy     string         // the order that applies to every table, or "" if it depends on the table
+	Unordered   []string       // without OrderBy: the tables that have no position column
 }
 
-// Resend sends the rows that Config.Replication.Selection chooses once more, as a snapshot
-// would, and returns when all are acknowledged. It may run beside a relay that streams: it
-// moves nobody's progress, and its producer has an id of its own. confirm is told before how
-// many events go to which topic, those of which no record can be made under "", and may refuse.
-func (r *Relay) Resend(ctx context.Context, confirm func(topics map[string]int) error) error {
-	if err := r.checkRegistryAuth(ctx); err != nil {
+// Resent counts the acknowledged events of all resends of a Relay.
+type Resent struct {
+	Delivered   int
+	DeadLetters health.DeadLetters
+}
+
+// Resent returns the result so far.
+func (r *Relay) Resent() Resent {
+	status := r.Status()
+	return Resent{Delivered: int(status.Acked()) - status.DeadLetters.Total, DeadLetters: status.DeadLetters}
+}
+
+// Resend sends the rows that match an SQL condition once more, as a snapshot would, and returns when
+// all are acknowledged. It may run beside a relay: it moves nobody's progress, and its producer has an
+// id of its own. confirm is called first, and may refuse.
+func (r *Relay) Resend(ctx context.Context, where string, confirm func(Preview) error) error {
+	mode, _, err := r.cfg.ModeNow(ctx)
+	if err != nil {
 		return err
 	}
-	snap, err := start.Again(ctx, r.cfg.Replication)
+	cfg := r.cfg.Replication
+	cfg.Selection.Where = where
+	if mode == polling.Polls { // the progress says which events have yet to come for the first time
+		cfg.Selection.Where = "(" + where + "\n) AND " + r.cfg.Polling.Delivered()
+		cfg.Selection.OrderBy = cmp.Or(cfg.Selection.OrderBy, replication.Quote(r.cfg.Polling.Position))
+		if err := r.awaitPolled(ctx, where); err != nil {
+			return err
+		}
+	}
+	snap, err := start.Again(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer snap.Close()
-	topics, total, err := r.count(ctx, snap)
+	return r.ResendRows(ctx, snap, func(topics map[string]int) error {
+		preview := Preview{Topics: topics, OrderBy: cfg.Selection.OrderBy}
+		if preview.Unordered, err = unorderedTables(ctx, snap, cfg.Selection); err != nil {
+			return err
+		}
+		if mode == polling.Polls {
+			if preview.Undelivered, err = r.countUndelivered(ctx, snap, where, map[uint32]int64{}); err != nil {
+				return err
+			}
+		}
+		if err := confirm(preview); err != nil || len(topics) == 0 {
+			return err
+		}
+		return r.awaitStream(ctx, snap)
+	})
+}
+
+// ResendRows is Resend for rows that the caller has chosen. It reads them twice.
+func (r *Relay) ResendRows(ctx context.Context, rows source.Rows, confirm func(topics map[string]int) error) error {
+	if err := r.checkRegistryAuth(ctx); err != nil {
+		return err
+	}
+	topics, total, err := r.count(ctx, rows)
 	if err == nil {
 		err = confirm(topics)
-	}
-	if err == nil && total > 0 {
-		err = r.awaitStream(ctx, snap)
 	}
 	if err != nil || total == 0 {
 		return err
 	}
-	replay := r.sources.Replay(snap, int64(total))
+	replay := r.sources.Replay(rows, int64(total))
 	result, err := r.runSession(ctx, replay)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%d of %d events were resent; running -resend again starts over: %w", result.acked, total, err)
+		return fmt.Errorf("%d of %d events were resent; run the command again, which may duplicate them: %w", result.acked, total, err)
 	case !replay.Complete():
-		return fmt.Errorf("%d of %d events were resent, up to id %q; running -resend again starts over: %w", result.acked, total, result.lastID, context.Cause(ctx))
+		return fmt.Errorf("%d of %d events were resent, up to id %q; run the command again, which may duplicate them: %w",
+			result.acked, total, result.lastID, context.Cause(ctx))
 	}
 	return nil
 }
 
+// awaitPolled gives a running relay the time to record what it has just sent. Those rows would be
+// left out otherwise, and their keys would end on older events.
+func (r *Relay) awaitPolled(ctx context.Context, where string) error {
+	upTo := map[uint32]int64{}
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+		snap, err := start.Again(ctx, r.cfg.Replication)
+		if err != nil {
+			return err
+		}
+		rows, err := r.countUndelivered(ctx, snap, where, upTo)
+		snap.Close()
+		if err != nil || rows == 0 {
+			return conditionError(err)
+		}
+		if err := backoff.Sleep(ctx, patience/10); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countUndelivered counts the matching rows that polling has not recorded as delivered. upTo bounds
+// their positions by table, and gets the current bound of a table that has none.
+func (r *Relay) countUndelivered(ctx context.Context, snap *start.Snapshot, where string, upTo map[uint32]int64) (total int, err error) {
+	position := replication.Quote(r.cfg.Polling.Position)
+	selection := replication.Selection{Where: "(" + where + "\n) AND " + position + " <= $1::int8 AND NOT (" + r.cfg.Polling.Delivered() + ")"}
+	for _, t := range snap.Tables() {
+		bound, known := upTo[t.OID]
+		if !known {
+			bound = math.MaxInt64
+		}
+		var rows int
+		sql := "SELECT count(*), coalesce(max(" + position + "), 0) FROM " + t.FromSQL() + selection.SQL(t.RowsSQL())
+		if err := snap.Conn().QueryRow(ctx, sql, bound).Scan(&rows, &bound); err != nil {
+			return 0, fmt.Errorf("count the undelivered rows of %s: %w", t.String(), err)
+		}
+		upTo[t.OID], total = bound, total+rows
+	}
+	return total, nil
+}
+
+// conditionError blames the options for a query that PostgreSQL rejects.
+func conditionError(err error) error {
+	if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
+		return replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
+	}
+	return err
+}
+
+// unorderedTables returns the tables whose rows the snapshot reads in storage order.
+func unorderedTables(ctx context.Context, snap *start.Snapshot, selection replication.Selection) (names []string, err error) {
+	if selection.OrderBy != "" {
+		return nil, nil
+	}
+	var relations []dbstate.Relation
+	for _, t := range snap.Tables() {
+		relations = append(relations, dbstate.Relation{OID: t.OID})
+	}
+	tables, err := dbstate.Describe(ctx, snap.Conn(), relations, dbstate.Details{Position: selection.Position})
+	for _, t := range tables {
+		if !t.Position.Meets(dbstate.ForSnapshot) {
+			names = append(names, t.String())
+		}
+	}
+	return names, err
+}
+
 // count routes the rows as they will be sent, so that what cannot be is told before anything
 // is sent.
-func (r *Relay) count(ctx context.Context, snap *start.Snapshot) (topics map[string]int, total int, err error) {
+func (r *Relay) count(ctx context.Context, rows source.Rows) (topics map[string]int, total int, err error) {
 	topics = make(map[string]int)
-	replay := r.sources.Replay(snap, 0)
+	replay := r.sources.Replay(rows, 0)
 	defer replay.Close()
 	q, writer := queue.New(queue.Config{Limits: r.cfg.Limits, Start: replay.Info().Start})
 	handler := r.pipeline.NewHandler(pipeline.Feed{
@@ -86,10 +192,7 @@ func (r *Relay) count(ctx context.Context, snap *start.Snapshot) (topics map[str
 	writer.Close()
 	countByTopic(q, topics)
 	total, _ = q.Counts()
-	if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
-		err = replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
-	}
-	return topics, total, err
+	return topics, total, conditionError(err)
 }
 
 // countByTopic empties the queue in place of a producer.

@@ -12,9 +12,16 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
+// Rows are rows of the outbox tables as of one moment, such as a start.Snapshot.
+type Rows interface {
+	LSN() pglogrepl.LSN
+	// Run passes the rows to h as inserts.
+	Run(ctx context.Context, h replication.Handler) error
+}
+
 // Snapshot is the Source that reads the existing rows of the outbox tables.
 type Snapshot struct {
-	snapshot *start.Snapshot
+	snapshot Rows
 	session  *start.Session // nil unless the snapshot precedes a stream
 	report   *reporter
 	progress progressMeter
@@ -24,11 +31,11 @@ type Snapshot struct {
 
 // Replay returns a Source for a snapshot that the caller owns. It stores no progress.
 // expected is the number of rows, or 0 if that is unknown.
-func (m *Manager) Replay(snapshot *start.Snapshot, expected int64) *Snapshot {
+func (m *Manager) Replay(snapshot Rows, expected int64) *Snapshot {
 	return m.newSnapshot(snapshot, expected, nil)
 }
 
-func (m *Manager) newSnapshot(snapshot *start.Snapshot, expected int64, session *start.Session) *Snapshot {
+func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Session) *Snapshot {
 	s := &Snapshot{snapshot: snapshot, session: session, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	s.progress.start(Progress{Since: time.Now(), ExpectedRows: expected})
 	return s
@@ -125,7 +132,7 @@ func (s *Snapshot) Finish(ctx context.Context) error {
 	case !s.complete:
 		message = "snapshot interrupted; all rows read so far are acknowledged, and the next run starts over"
 	case s.session == nil:
-		message = "resend complete, all events are acknowledged"
+		return nil // the caller reports the result, which includes dead letters
 	default:
 		ctx, cancel := context.WithTimeout(ctx, finishSnapshotTimeout)
 		defer cancel()

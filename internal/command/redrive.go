@@ -1,0 +1,126 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
+	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
+)
+
+// maxOvertakenRounds bounds the resends for overtaken keys. A key needs another one only if it gets an event
+// during a round and none after it, so the rounds shrink quickly.
+const maxOvertakenRounds = 10
+
+// redriver runs -resend dead-letters.
+type redriver struct {
+	settings *settings.Settings
+	process  daemon.Process
+	terminal io.Writer // for the audits' progress
+	sender   *relay.Relay
+	database verify.DatabaseConfig
+	redrive  *verify.Redrive
+}
+
+func resendDeadLetters(ctx context.Context, s *settings.Settings, p daemon.Process, sender *relay.Relay) (err error) {
+	limitAuditMemory(s.Relay.Limits.MaxMemory())
+	r := &redriver{settings: s, process: p, terminal: terminalOnly(p.Stderr), sender: sender}
+	if r.database, err = auditedDatabase(ctx, s.WithoutResend(), "true"); err != nil {
+		return err
+	}
+	reader := kafka.NewReader(s.Kafka)
+	defer reader.Close()
+	if err := reader.Connect(ctx, kafkaConnectTimeout); err != nil {
+		return err
+	}
+	if r.redrive, err = verify.NewRedrive(ctx, auditConfig(s, reader, r.terminal)); err != nil {
+		return adviseReadACL(err, s.Kafka.Security)
+	}
+	if r.redrive.Empty() {
+		_, err := fmt.Fprintf(p.Stdout, "The topic %s has no dead letters, so there is nothing to resend.\n", s.Kafka.DeadLetters.Topic)
+		return err
+	}
+	plan, err := r.sendDeadLetters(ctx)
+	if err == nil && plan.DeadLetters+plan.Overtaken > 0 && s.Resend.Prefix == "" {
+		err = r.settleKeys(ctx, plan)
+	}
+	if err == nil && plan.Deferred > 0 {
+		return replication.Human.Problem("record", "%d further dead letters did not fit into this run; run it again", plan.Deferred)
+	}
+	return err
+}
+
+func (r *redriver) sendDeadLetters(ctx context.Context) (*verify.Plan, error) {
+	database, err := verify.OpenDatabase(ctx, r.database)
+	if err != nil {
+		return nil, err
+	}
+	defer database.Close()
+	plan, err := r.redrive.Plan(ctx, database)
+	fmt.Fprint(r.terminal, eraseLine)
+	if err != nil {
+		return nil, adviseReadACL(err, r.settings.Kafka.Security)
+	}
+	rows := database.Replay(plan)
+	return plan, r.sender.ResendRows(ctx, rows, func(topics map[string]int) error {
+		return confirmResend(ctx, r.settings, r.process, describeRedrive(r.settings, plan, rows, topics), len(topics) > 0)
+	})
+}
+
+// settleKeys returns nil once no key of the plan ends on a resent event that a newer one has overtaken.
+func (r *redriver) settleKeys(ctx context.Context, plan *verify.Plan) error {
+	for range maxOvertakenRounds {
+		keys, err := r.sendOvertaking(ctx, plan)
+		if err != nil {
+			return fmt.Errorf("check that each key ends on its newest event: %w; run the same command again", err)
+		}
+		if keys == 0 {
+			return nil
+		}
+		fmt.Fprintf(r.process.Stdout, "New events of %d keys overtook the resent ones, and were sent again.\n", keys)
+	}
+	return replication.Human.Problem("record", "new events keep overtaking the resent ones, so some keys may end on an old event; run it again")
+}
+
+func (r *redriver) sendOvertaking(ctx context.Context, sent *verify.Plan) (keys int, err error) {
+	database, err := verify.OpenDatabase(ctx, r.database)
+	if err != nil {
+		return 0, err
+	}
+	defer database.Close()
+	plan, err := r.redrive.PlanOvertaken(ctx, database.Narrowed(sent)...)
+	fmt.Fprint(r.terminal, eraseLine)
+	if err != nil || plan.Overtaken == 0 {
+		return 0, err
+	}
+	return plan.Overtaken, r.sender.ResendRows(ctx, database.Replay(plan), func(map[string]int) error { return nil })
+}
+
+func describeRedrive(s *settings.Settings, plan *verify.Plan, rows *verify.Replay, topics map[string]int) string {
+	var b strings.Builder
+	if plan.Gone > 0 {
+		fmt.Fprintf(&b, "%d dead letters cannot be resent, because their rows are gone or they have no id.\n", plan.Gone)
+	}
+	if len(topics) == 0 {
+		return b.String() + "No row's event is only in the dead-letter topic, so there is nothing to resend.\n"
+	}
+	fmt.Fprintf(&b, "%d events are only in the dead-letter topic. The later events of their keys follow them.\n", plan.DeadLetters)
+	if plan.Overtaken > 0 {
+		fmt.Fprintf(&b, "An earlier run left %d keys on an old event. Their later events are included.\n", plan.Overtaken)
+	}
+	b.WriteString(describeTopics(s, topics))
+	if tables := rows.Unordered(); len(tables) > 0 {
+		fmt.Fprintf(&b, "These rows of %s have no position, so overlapping transactions may be sorted wrongly. Use -snapshot.order.by if you have a better order.\n",
+			strings.Join(tables, ", "))
+	}
+	if s.Resend.Prefix == "" {
+		b.WriteString("A consumer that discards known ids gets each dead letter after the newer events of its key.\n")
+	}
+	return b.String()
+}
