@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
@@ -22,7 +21,9 @@ func TestAvroExample(t *testing.T) {
 	registry := srfake.New()
 	t.Cleanup(registry.Close)
 	g.env = append(g.env, "REGISTRY_URL="+registry.URL())
-	g.db.Exec(t, schema.DDL)
+	g.blocks = append(read(t, "docs/getting-started.md").in("sh")[1:3:3], g.blocks...)
+	g.next(t) // configuration
+	g.next(t) // setup
 	g.next(t) // relay
 	g.next(t) // event
 	record := kafkatest.Read(t, []string{g.brokers}, kafkatest.Count(1), topic)[0]
