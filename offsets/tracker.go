@@ -2,6 +2,8 @@
 // the end of the longest run of transactions, in commit order, whose every
 // record the broker has acknowledged. It is pure logic: no I/O, no clock, no
 // goroutine.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package offsets
 
 import (

@@ -1,6 +1,8 @@
 // Package router turns an outbox row into the Kafka record that Debezium's
 // Outbox Event Router would send. It is pure: no I/O, no clock, no goroutine.
 // The producer that sends the records lives below it, in router/kafka.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package router
 
 import (

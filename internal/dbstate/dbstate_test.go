@@ -232,3 +232,23 @@ func TestSlotState(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckDeletesAgreesWithPostgreSQL(t *testing.T) {
+	t.Parallel()
+	conn := pgtest.NewDB(t).Connect(t)
+	exec(t, conn, familySQL)
+	tables := describeAll(t, conn)
+	for _, scope := range []string{"FOR ALL TABLES WITH (publish = 'insert')", "FOR TABLE ONLY plain", "FOR TABLE plain", "FOR TABLE root"} {
+		exec(t, conn, "DROP PUBLICATION IF EXISTS p; CREATE PUBLICATION p "+scope)
+		for _, table := range []*dbstate.Table{tables["plain"], tables["root"]} {
+			problems, err := dbstate.CheckDeletes(t.Context(), conn, []uint32{table.OID})
+			_, rejected := conn.Exec(t.Context(), "DELETE FROM "+table.SQL())
+			if err != nil || (problems[table.OID] == nil) != (rejected == nil) {
+				t.Fatalf("%s: the problem of %s is %v, but DELETE returns %v: %v", scope, table.Name, problems, rejected, err)
+			}
+			if rejected != nil {
+				exec(t, conn, repair.Explain(problems[table.OID]).Repair+"; DELETE FROM "+table.SQL())
+			}
+		}
+	}
+}

@@ -174,3 +174,16 @@ func (e Entry) Carries(a Attribute) bool {
 	}
 	return !a.Generated || a.stored && e.generated
 }
+
+// PublishedLate returns the tables that a publication names, and that an earlier transaction has created.
+// Nothing rewrites the catalog rows of a table's system columns.
+func PublishedLate(ctx context.Context, conn *pgx.Conn, publication string) (tables []uint32, _ error) {
+	err := conn.QueryRow(ctx, `SELECT ARRAY(SELECT r.prrelid FROM pg_catalog.pg_publication p
+		JOIN pg_catalog.pg_publication_rel r ON r.prpubid = p.oid
+		JOIN pg_catalog.pg_attribute a ON a.attrelid = r.prrelid AND a.attname = 'tableoid'
+		WHERE p.pubname = $1 AND NOT r.xmin = a.xmin)`, publication).Scan(&tables)
+	if err != nil {
+		return nil, fmt.Errorf("look up when the tables of publication %q were added: %w", publication, err)
+	}
+	return tables, nil
+}

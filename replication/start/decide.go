@@ -5,6 +5,8 @@
 // A start reads the Facts, lets Decide choose one step, does it, and begins again until the
 // answer is Stream. What a crash leaves behind is just another set of facts. -check prints
 // the same decision, and the watch over a running relay makes it again every few seconds.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package start
 
 import (

@@ -20,7 +20,7 @@ import (
 type Table struct {
 	OID          uint32
 	Schema, Name string
-	Kind         string // pg_class.relkind, or u if it is unlogged
+	Kind         string // relkind, or u if it is unlogged
 	Chosen       bool   // it is an outbox table; otherwise only the publication names it
 	Identity     bool   // it has a replica identity, so that it may publish updates
 	Owned        bool   // by the relay's role, as Usage of its schema and Select
@@ -256,9 +256,12 @@ func (j *judge) unnamed(t *Table) error {
 // unfit tells why new rows of an outbox table do not come through the publication, or not
 // all of them.
 func (j *judge) unfit(t *Table) error {
-	kinds := map[string]string{"v": "a view", "m": "a materialized view", "f": "a foreign table", "u": "unlogged (ALTER TABLE … SET LOGGED)"}
+	kinds := map[string]string{"v": "a view", "m": "a materialized view", "f": "a foreign table"}
 	if kind, bad := kinds[t.Kind]; bad {
 		return replication.Configuration.Problem("table_kind", "%s is %s, which PostgreSQL does not replicate; the outbox must be a table", t, kind)
+	}
+	if t.Kind == "u" {
+		return configured("table_kind", fmt.Errorf("%s is unlogged, so PostgreSQL does not replicate its rows", t), repair.SetLogged(t.quoted()))
 	}
 	if len(t.Unlogged) > 0 {
 		return t.unloggedMembers()

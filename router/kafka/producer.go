@@ -2,6 +2,8 @@
 // the brokers have acknowledged it: idempotent, acks=all, up to five requests in flight
 // per broker. Records of one partition are appended in the order in which
 // they were given. It uses sarama for the protocol.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package kafka
 
 import (

@@ -1,6 +1,8 @@
 // Package registry gives records the ids of their schemas: it registers or looks them
 // up in a schema registry, through Confluent's interface, ahead of the records and
 // once for each. It stands between the relay and the producer.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package registry
 
 import (

@@ -1,6 +1,8 @@
 // Package avro writes keys and values as Confluent's AvroConverter does: the schema's
 // text as it must be registered, and the bytes. It does no I/O; the registry's client
 // fills the schema's id into the frame.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package avro
 
 import (

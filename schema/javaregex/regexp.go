@@ -3,6 +3,8 @@
 // regexp runs what it can, in time that is linear in the text. What needs
 // backtracking goes to regexp2, with a limit of time. What is in neither, and
 // hardly ever in a configuration, is refused by name.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package javaregex
 
 import (

@@ -123,7 +123,6 @@ func (s *Settings) Connection() start.Config {
 // table was polled before.
 func (s *Settings) Polls() *polling.Config {
 	database := s.Connection()
-	database.Pooled = true
 	config := s.Polling
 	config.Dial, config.Name, config.Tables = database.Dial, database.Slot, &s.Relay.Replication.Tables
 	config.Before, config.Selection = database.Snapshot == start.Initial, database.Selection

@@ -46,7 +46,7 @@
 //   - A rewrite of the table (ALTER TABLE, VACUUM FULL, pg_repack) may give rows new numbers. It changes the relation's
 //     file node, which is part of Leaf.Print: what was there before it is unproven from then on.
 //   - A table or partition that had another name or schema for a while: what was inserted then may be outside of the publication, or
-//     of what the reader asks for by name. Both write a new version of a row of pg_class (or of pg_namespace, for a schema's
+//     of what the reader asks for by name. Both write a new version of the table's catalog row (or the schema's, for its
 //     name), whose xmin is a part of Slot.Ground and Leaf.Ground. Other DDL does so too, and ends ranges needlessly.
 //   - A publication that can omit a table for a while and leave no trace in the catalog, as FOR ALL TABLES can since
 //     PostgreSQL 19, or that uses an unknown feature. Its slot's range stays empty (Evidence.Unverifiable).

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -61,11 +62,20 @@ func (n *notes) postgres(ctx context.Context) {
 	n.stuckPolling()
 }
 
+// cannotConnect reports a failed connection. -setup repairs it if the server says that the role is missing or has no LOGIN.
+func (n *notes) cannotConnect(err error) {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "28000" && pg.Routine == "InitializeSessionUserId" {
+		n.fail("connection", err, n.setupCommand())
+		return
+	}
+	n.fail("connection", err)
+}
+
 // polling checks the tables that are read without a slot.
 func (n *notes) polling(ctx context.Context) {
 	relations, err := polling.Check(ctx, *n.Polling)
 	if err != nil && !errors.As(err, new(*replication.Problem)) {
-		n.fail("connection", err)
+		n.cannotConnect(err)
 		return
 	}
 	n.connected = true
@@ -91,7 +101,7 @@ func (n *notes) replication(ctx context.Context) {
 	n.Replication.Recover = n.Recover
 	f, err := start.Look(ctx, n.Replication)
 	if err != nil {
-		n.fail("connection", err)
+		n.cannotConnect(err)
 		return
 	}
 	n.ok("connection", "%s, %s", n.Database, f.Encryption)

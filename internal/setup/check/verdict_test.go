@@ -147,3 +147,24 @@ func TestDeniedLoginNamesThePrivilege(t *testing.T) {
 	r.db.Exec(t, "REVOKE CONNECT ON DATABASE "+r.db.Name+" FROM PUBLIC")
 	r.judge(t, broken{check: "postgresql.connection", level: check.Error, code: 2, repair: "GRANT CONNECT", mends: true})
 }
+
+func TestMissingRoleIsRepairedBySetup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.db.Exec(t, "DROP ROLE "+r.role)
+	if f := firstError(t, r.run(t)); !strings.Contains(f.Repair, " -setup") {
+		t.Errorf("got %+v", f)
+	}
+}
+
+func TestUnloggedOutboxHasRepair(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.db.Exec(t, "ALTER PUBLICATION outbox_relay DROP TABLE outbox; ALTER TABLE outbox SET UNLOGGED")
+	for range 2 { // and then it is published
+		r.db.Exec(t, firstError(t, r.run(t)).Repair)
+	}
+	if report := r.run(t); report.ExitCode != 0 {
+		t.Errorf("after the repairs:\n%s", text(t, report))
+	}
+}
