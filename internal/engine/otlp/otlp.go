@@ -64,9 +64,17 @@ func (t *Tracer) Enter(rec *router.Record) {
 	}
 	if parent := rec.Header("traceparent"); parent != nil && t.samples(parent.Value) {
 		t.traceparent = appendTwin(append(t.traceparent[:0], parent.Value[:36]...), rec, parent.Value)
-		t.traceparent = append(t.traceparent, "-01"...)
+		t.traceparent = appendSampledFlags(t.traceparent, parent.Value)
 		parent.Value = t.traceparent // which is copied before the next event comes
 	}
+}
+
+// appendSampledFlags appends the last field of a valid traceparent with the sampled flag set. The other flags are kept.
+func appendSampledFlags(dst, traceparent []byte) []byte {
+	var flags [1]byte
+	_, _ = hex.Decode(flags[:], traceparent[53:]) // it is valid
+	flags[0] |= 1
+	return hex.AppendEncode(append(dst, '-'), flags[:])
 }
 
 // sampled reports whether a traceparent is one whose trace is collected: the lowest bit of its flags is set.

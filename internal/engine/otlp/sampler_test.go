@@ -30,3 +30,19 @@ func TestSamplers(t *testing.T) {
 		}
 	}
 }
+
+func TestSpanKeepsTheOtherTraceFlags(t *testing.T) {
+	t.Parallel()
+	env := []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1", "OTEL_TRACES_SAMPLER=always_on"}
+	tracer, err := otlp.FromEnv(env, "slot", zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for flags, want := range map[string]string{"00": "01", "01": "01", "02": "03", "03": "03", "8a": "8b"} {
+		event := record("traceparent", traceparent[:53]+flags)
+		tracer.Enter(event)
+		if got := string(event.Headers[0].Value); got[52:] != "-"+want {
+			t.Errorf("flags %s: the record has %s, want flags %s", flags, got, want)
+		}
+	}
+}
