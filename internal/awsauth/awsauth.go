@@ -122,8 +122,8 @@ func loadDefault(ctx context.Context, region string) (Identity, error) {
 }
 
 // hostRegion matches db.id.eu-west-1.rds.amazonaws.com, b-1.id.kafka.eu-west-1.amazonaws.com,
-// and their forms in China.
-var hostRegion = regexp.MustCompile(`\.([a-z]+(?:-[a-z]+)+-\d+)(?:\.rds)?\.amazonaws\.com(?:\.cn)?\.?$`)
+// and their forms in China and the European Sovereign Cloud.
+var hostRegion = regexp.MustCompile(`\.([a-z]+(?:-[a-z]+)+-\d+)(?:\.rds)?\.amazonaws\.(?:com|com\.cn|eu)\.?$`)
 
 func regionOf(host string) string {
 	if match := hostRegion.FindStringSubmatch(host); match != nil {

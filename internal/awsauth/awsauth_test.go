@@ -91,6 +91,8 @@ func TestRegionOf(t *testing.T) {
 		"boot-x1.c1.kafka-serverless.ap-southeast-2.amazonaws.com": "ap-southeast-2",
 		"b-1.demo.abc123.c2.kafka.cn-north-1.amazonaws.com.cn":     "cn-north-1",
 		"b-1.shop.abc123.c2.kafka.ap-southeast-2.amazonaws.com":    "ap-southeast-2",
+		"db.abc123.eusc-de-east-1.rds.amazonaws.eu":                "eusc-de-east-1",
+		"b-1.shop.abc123.c2.kafka.eusc-de-east-1.amazonaws.eu":     "eusc-de-east-1",
 		"db.eu-west-1.example.com":                                 "",
 	} {
 		if got := regionOf(host); got != want {
