@@ -208,3 +208,20 @@ func (d *deployment) requireSlots(t *testing.T, want ...string) {
 		t.Fatalf("slots = %q, want %q", got, want)
 	}
 }
+
+const currentSource = "../.."
+
+// forReleaseAndCurrent runs a test with the source tree and programs of a release, unless that is empty, and then with the
+// current ones. The first run shows that the test expects what the release did.
+func forReleaseAndCurrent(t *testing.T, name string, version release.Version, test func(t *testing.T, source string, version programs)) {
+	if version != "" {
+		t.Run(name+"/"+string(version), func(t *testing.T) {
+			t.Parallel()
+			test(t, release.Source(t, version), released(t, version))
+		})
+	}
+	t.Run(name+"/current", func(t *testing.T) {
+		t.Parallel()
+		test(t, currentSource, current(t))
+	})
+}

@@ -34,8 +34,12 @@ func (d *deployment) checkpointWith(t *testing.T, version programs) {
 
 func TestUpgradeRecoversFromTheOldCheckpoint(t *testing.T) {
 	t.Parallel()
+	forEachReleaseSince(t, release.Third, testUpgradeRecoversFromTheOldCheckpoint)
+}
+
+func testUpgradeRecoversFromTheOldCheckpoint(t *testing.T, version release.Version) {
 	d := newDeployment(t)
-	d.checkpointWith(t, released(t, release.Third))
+	d.checkpointWith(t, released(t, version))
 	d.dropSlot(t)
 	d.relay(t, current(t), "-slot.recover", "-slot.create=false").Await(t, 0, "slot recovery complete")
 	d.writeEvents(t)
@@ -44,7 +48,11 @@ func TestUpgradeRecoversFromTheOldCheckpoint(t *testing.T) {
 
 func TestUpgradeWithRecoveryKeepsPruning(t *testing.T) {
 	t.Parallel()
-	d, old, next := newDeployment(t), released(t, release.Third), current(t)
+	forEachReleaseSince(t, release.Third, testUpgradeWithRecoveryKeepsPruning)
+}
+
+func testUpgradeWithRecoveryKeepsPruning(t *testing.T, version release.Version) {
+	d, old, next := newDeployment(t), released(t, version), current(t)
 	d.keepLedger(t)
 	d.createPrunerState(t)
 	d.setUpRecovery(t, old)
@@ -75,7 +83,11 @@ func (d *deployment) requirePrunedToAnchor(t *testing.T, version programs) {
 // The old relay halts on a sequence that was set back. The new one stays halted until its advice is followed.
 func TestUpgradeKeepsHaltMarker(t *testing.T) {
 	t.Parallel()
-	d, old, next := newDeployment(t), released(t, release.Third), current(t)
+	forEachReleaseSince(t, release.Third, testUpgradeKeepsHaltMarker)
+}
+
+func testUpgradeKeepsHaltMarker(t *testing.T, version release.Version) {
+	d, old, next := newDeployment(t), released(t, version), current(t)
 	d.setUpPolling(t, old)
 	relay := d.relay(t, old, "-mode=polling").Streaming(t)
 	d.writeEvents(t)
