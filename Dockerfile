@@ -17,6 +17,7 @@ ARG VERSION=devel
 ARG TARGETOS
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=${TARGETOS} GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/ ./cmd/outbox-relay ./cmd/outbox-pruner
+RUN GOOS=${TARGETOS} GOARCH=${TARGETARCH} bash deploy/packaging/licenses.sh /out/licenses && cp LICENSE /out/licenses/
 
 # The base image provides public CA certificates and a non-root user.
 FROM gcr.io/distroless/static-debian13:nonroot
@@ -25,6 +26,7 @@ LABEL org.opencontainers.image.title="outbox-relay" \
       org.opencontainers.image.source="https://github.com/outbox-relay/outbox-relay" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /out/outbox-relay /out/outbox-pruner /usr/local/bin/
+COPY --from=build /out/licenses /usr/share/doc/outbox-relay/licenses
 
 # By number, so that Kubernetes can see that it is not root (runAsNonRoot).
 USER 65532:65532

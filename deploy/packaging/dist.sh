@@ -18,17 +18,20 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/out" "$work/common/man" "$work/common/completions"
 
-# build OS ARCH compiles both programs into $work/OS_ARCH.
+# top OS ARCH prints the name of an archive and of its top directory.
+top() { echo "outbox-relay_${VERSION}_$1_$2"; }
+
+# build OS ARCH compiles both programs into that directory.
 build() {
 	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 "$GO" build -trimpath -ldflags "-s -w -X main.version=$VERSION" \
-		-o "$work/$1_$2/" ./cmd/outbox-relay ./cmd/outbox-pruner
+		-o "$work/$(top "$1" "$2")/" ./cmd/outbox-relay ./cmd/outbox-pruner
 }
 
 # The programs print their own man pages and completions, so they are first built for this machine.
 host_os=$("$GO" env GOHOSTOS) host_arch=$("$GO" env GOHOSTARCH)
 build "$host_os" "$host_arch"
 for name in outbox-relay outbox-pruner; do
-	program=$work/${host_os}_$host_arch/$name
+	program=$work/$(top "$host_os" "$host_arch")/$name
 	"$program" -print-man | gzip -9n >"$work/common/man/$name.8.gz"
 	"$program" -completion bash >"$work/common/completions/$name.bash"
 	"$program" -completion zsh >"$work/common/completions/_$name"
@@ -42,16 +45,19 @@ fi
 
 for platform in $PLATFORMS; do
 	os=${platform%/*} arch=${platform#*/}
-	build "$os" "$arch"
+	name=$(top "$os" "$arch")
+	[ -d "$work/$name" ] || build "$os" "$arch"
+	GO=$GO GOOS=$os GOARCH=$arch bash deploy/packaging/licenses.sh "$work/$name/licenses"
 	(
-		cd "$work/${os}_$arch"
-		cp -R ../common/. .
-		archive=$work/out/outbox-relay_${VERSION}_${os}_$arch
+		cd "$work"
+		cp -R common/. "$name"
+		archive=$work/out/$name
 		if [ "$os" = windows ]; then
-			zip -qr "$archive.zip" .
+			zip -qr "$archive.zip" "$name"
 		else
-			tar --owner=0 --group=0 -czf "$archive.tar.gz" -- *
+			tar --owner=0 --group=0 -czf "$archive.tar.gz" "$name"
 		fi
+		cd "$name"
 		if [ "$os" = linux ]; then
 			for format in $PACKAGES; do
 				VERSION=$VERSION ARCH=$arch "$work/nfpm" package --config deploy/packaging/nfpm.yaml \

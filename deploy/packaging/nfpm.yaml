@@ -10,6 +10,8 @@ license: Apache-2.0
 section: database
 scripts:
   postinstall: deploy/packaging/postinstall.sh
+  preremove: deploy/packaging/preremove.sh
+  postremove: deploy/packaging/postremove.sh
 contents:
   - { src: outbox-relay, dst: /usr/bin/outbox-relay }
   - { src: outbox-pruner, dst: /usr/bin/outbox-pruner }
@@ -28,4 +30,5 @@ contents:
   - { src: ./*.md, dst: /usr/share/doc/outbox-relay/ }
   - { src: docs, dst: /usr/share/doc/outbox-relay/docs, type: tree }
   - { src: deploy, dst: /usr/share/doc/outbox-relay/deploy, type: tree }
+  - { src: licenses, dst: /usr/share/doc/outbox-relay/licenses, type: tree }
   - { src: LICENSE, dst: /usr/share/doc/outbox-relay/copyright }

@@ -1,6 +1,7 @@
 package deploy_test
 
 import (
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,7 +59,12 @@ func TestReleaseArchiveRelaysAnEvent(t *testing.T) {
 	version := runIn(t, root, nil, "bash", "deploy/packaging/version.sh")
 	runIn(t, root, nil, "make", "dist", "DIST="+dist, "PACKAGES=", "PLATFORMS="+runtime.GOOS+"/"+runtime.GOARCH)
 	runIn(t, dist, nil, "sha256sum", "--check", "SHA256SUMS")
-	runIn(t, unpacked, nil, "tar", "-xf", filepath.Join(dist, "outbox-relay_"+version+"_"+runtime.GOOS+"_"+runtime.GOARCH+".tar.gz"))
+	top := "outbox-relay_" + version + "_" + runtime.GOOS + "_" + runtime.GOARCH
+	runIn(t, unpacked, nil, "tar", "-xf", filepath.Join(dist, top+".tar.gz"))
+	if entries := runIn(t, unpacked, nil, "ls", "-A"); entries != top {
+		t.Fatalf("the archive unpacks to %q, want only %s", entries, top)
+	}
+	unpacked = filepath.Join(unpacked, top)
 
 	for _, path := range []string{"README.md", "docs", "deploy"} {
 		runIn(t, root, nil, "diff", "-r", path, filepath.Join(unpacked, path))
@@ -71,9 +77,30 @@ func TestReleaseArchiveRelaysAnEvent(t *testing.T) {
 			t.Errorf("%s has no man page", name)
 		}
 		runIn(t, unpacked, nil, "bash", "-ec", "source completions/"+name+".bash; complete -p "+name)
+		checkLicenses(t, unpacked, name)
 	}
 	checkPackageSources(t, unpacked)
 	relayOneEvent(t, unpacked)
+}
+
+// checkLicenses checks that the archive has the license and any notice of each module that a program links.
+func checkLicenses(t *testing.T, unpacked, program string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(filepath.Join(unpacked, program))
+	if err != nil || len(info.Deps) == 0 {
+		t.Fatalf("read the modules of %s: %v", program, err)
+	}
+	for _, module := range info.Deps {
+		wanted := []string{"[LC][IiO][CcP]*"} // LICENSE, License or COPYING
+		if module.Path == "github.com/prometheus/client_golang" {
+			wanted = append(wanted, "NOTICE")
+		}
+		for _, pattern := range wanted {
+			if found, err := filepath.Glob(filepath.Join(unpacked, "licenses", module.Path, pattern)); len(found) == 0 {
+				t.Errorf("the archive has no %s of %s (%v)", pattern, module.Path, err)
+			}
+		}
+	}
 }
 
 // checkPackageSources checks that the archive has every file that the packages take from it.

@@ -31,6 +31,11 @@ func TestImageBuilds(t *testing.T) {
 	if text, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, text)
 	}
+	for _, name := range []string{"LICENSE", "github.com/aws/aws-sdk-go-v2/NOTICE.txt"} {
+		if _, err := os.Stat(filepath.Join(out, "licenses", name)); err != nil {
+			t.Error(err)
+		}
+	}
 	for _, name := range []string{"outbox-relay", "outbox-pruner"} {
 		path := filepath.Join(out, name)
 		if version, err := exec.CommandContext(t.Context(), path, "-version").Output(); err != nil || !strings.HasPrefix(string(version), name+" v1.2.3 ") {
@@ -42,7 +47,7 @@ func TestImageBuilds(t *testing.T) {
 	}
 }
 
-// buildCommand is the line of the Dockerfile that compiles. A warning of the linter is an error here.
+// buildCommand joins the commands of the Dockerfile's build stage. A warning of the linter is an error here.
 func buildCommand(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, "Dockerfile"))
@@ -60,6 +65,7 @@ func buildCommand(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var commands []string
 	for _, c := range stages[0].Commands {
 		if declared, ok := c.(*instructions.ArgCommand); ok {
 			for _, arg := range declared.Args {
@@ -68,12 +74,11 @@ func buildCommand(t *testing.T) string {
 				}
 			}
 		}
-		if run, ok := c.(*instructions.RunCommand); ok && strings.Contains(run.CmdLine[0], "go build") {
-			return run.CmdLine[0]
+		if run, ok := c.(*instructions.RunCommand); ok && run.CmdLine[0] != "go mod download" {
+			commands = append(commands, run.CmdLine[0])
 		}
 	}
-	t.Fatal("nothing in the Dockerfile compiles")
-	return ""
+	return strings.Join(commands, "\n")
 }
 
 // copyContext copies what the builder would get: all files but those that .dockerignore names.
