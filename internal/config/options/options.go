@@ -73,6 +73,8 @@ type Set struct {
 
 	importer Importer
 
+	credentials credentials
+
 	sharing    Sharing
 	peerValues map[string]string // by option name
 	peerLines  []Assignment      // the lines that only the other program reads; those of files are not interpreted yet
@@ -143,6 +145,7 @@ func (s *Set) Parse(args, env []string) error {
 }
 
 func (s *Set) parse(line []Assignment, lineMistakes []error, env []string) error {
+	s.credentials = credentialsOf(env)
 	vars, varMistakes := s.readEnviron(env)
 	files := s.readFiles(configPaths(line, vars))
 	for _, a := range line {

@@ -106,7 +106,7 @@ func (g *Group) Secret(dst *func() (string, error), name, what string) {
 		case text != "":
 			*dst = func() (string, error) { return text, nil }
 		case path != "":
-			*dst = func() (string, error) { return ReadSecret(file, path) }
+			*dst = func() (string, error) { return g.set.credentials.readSecret(file, path) }
 		}
 		return nil
 	}, name, file)

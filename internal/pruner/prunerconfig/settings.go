@@ -74,6 +74,7 @@ func Declare(version string) (*options.Set, *Settings) {
 	s.declareOperation(set.Group("Operation"))
 	set.Share(sharedfile.Pruner())
 	set.Rule(s.checkDatabase)
+	set.Rule(func() error { s.defaultToCredential(set); return nil })
 	set.Rule(func() error { return s.completeTables(set) }, "table.include.list", "inbox.table")
 	set.Rule(func() error { return s.completeRetention(set) }, "retention.by")
 	set.Rule(func() error { return s.completePartitions(set) }, "partitions", "partitions.drop")
