@@ -1,13 +1,20 @@
 # Alerts for outbox-relay. Each has a section in docs/runbook.md.
 #
 # Severity critical: events are not flowing or are about to be lost; page an operator. Warning: handle it today.
-# The relay's job label must be outbox-relay. A standby relay is never ready, so the rules aggregate with max by (slot).
 # Thresholds are starting points: adjust them to your latency requirements and disk size.
+#
+# A standby relay is never ready, so the rules aggregate over a deployment: the relays with equal labels cluster,
+# namespace, job, service, database and slot. Any of them may be absent. Name the jobs outbox-relay and outbox-pruner.
+#
+# A single scrape must not resolve an alert. So an outage ends when most of the last two minutes were healthy, and
+# last_over_time bridges a failed scrape.
 groups:
   - name: outbox-relay
     rules:
       - alert: OutboxRelayDown
-        expr: absent(up{job="outbox-relay"} == 1)
+        expr: |
+          avg_over_time(max by (cluster, namespace, job, service, database) (up{job="outbox-relay"})[2m:15s]) <= 0.5
+          or absent(up{job="outbox-relay"}) unless on () outbox_relay_ready
         for: 2m
         labels:
           severity: critical
@@ -17,7 +24,9 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydown
 
       - alert: OutboxRelayGone
-        expr: max by (slot) (max_over_time(outbox_relay_ready[6h])) unless max by (slot) (outbox_relay_ready)
+        expr: |
+          max by (cluster, namespace, job, service, database, slot) (max_over_time(outbox_relay_ready[6h]))
+          unless count_over_time(max by (cluster, namespace, job, service, database, slot) (outbox_relay_ready)[2m:15s]) > 4
         for: 2m
         labels:
           severity: critical
@@ -27,8 +36,9 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygone
 
       - alert: OutboxRelayNotReady
-        expr: max by (slot) (outbox_relay_ready) == 0
-        for: 5m
+        expr: |
+          avg_over_time(max by (cluster, namespace, job, service, database, slot) (outbox_relay_ready)[2m:15s]) <= 0.5
+        for: 4m
         labels:
           severity: critical
         annotations:
@@ -36,19 +46,51 @@ groups:
           description: Events are not being delivered. /readyz and the log give the reason.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
 
+      - alert: OutboxRelayDegraded
+        expr: |
+          (
+            avg_over_time(up{job="outbox-relay"}[3m]) <= 0.5
+            or avg_over_time(outbox_relay_ready[3m]) <= 0.5
+              unless ignoring (phase) avg_over_time(outbox_relay_phase{phase="waiting_for_slot"}[3m]) > 0.5
+          )
+          and on (cluster, namespace, job, service, database) (
+            avg_over_time(outbox_relay_ready[3m]) > 0.5 unless on (job, instance) avg_over_time(up[3m]) <= 0.5
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The relay on {{ $labels.instance }} is down, or neither delivers nor stands by
+          description: Another relay with the same labels is ready. This one could not take over from it, or belongs to another deployment.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydegraded
+
+      - alert: OutboxRelayLabelsAmbiguous
+        expr: |
+          count by (cluster, namespace, job, service, database, slot) (min_over_time(outbox_relay_ready[3m]) == 1) > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Several deployments of slot {{ $labels.slot }} have the same labels
+          description: One hides the outages of the others. Give each deployment's targets a service label of its own.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaylabelsambiguous
+
+      # A process that exits at once is rarely scraped. kube-state-metrics counts its restarts, which are up to 5 minutes apart.
       - alert: OutboxRelayRestarting
-        expr: changes(process_start_time_seconds{job="outbox-relay"}[15m]) >= 3
+        expr: |
+          changes(process_start_time_seconds{job="outbox-relay"}[15m]) >= 3
+          or changes(kube_pod_container_status_restarts_total{container="outbox-relay"}[20m]) >= 3
         labels:
           severity: critical
         annotations:
-          summary: outbox-relay on {{ $labels.instance }} keeps restarting
-          description: It restarted {{ $value }} times in 15 minutes. Its exit code says whether a restart can help.
+          summary: outbox-relay on {{ or $labels.pod $labels.instance }} keeps restarting
+          description: It restarted {{ $value }} times recently. Its exit code says whether a restart can help.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayrestarting
 
       - alert: OutboxRelaySlotLost
         expr: >-
-          max by (slot, state) (max_over_time(outbox_relay_slot_state{state="lost"}[10m])) == 1
-          or max by (slot, state) (min_over_time(outbox_relay_slot_state{state="missing"}[1m])) == 1
+          max by (cluster, namespace, job, service, database, slot, state) (max_over_time(outbox_relay_slot_state{state="lost"}[10m])) == 1
+          or max by (cluster, namespace, job, service, database, slot, state) (min_over_time(outbox_relay_slot_state{state="missing"}[1m])) == 1
         labels:
           severity: critical
         annotations:
@@ -57,7 +99,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
 
       - alert: OutboxRelaySlotInDanger
-        expr: min by (slot) (outbox_relay_slot_safe_wal_bytes >= 0) < 1073741824
+        expr: min by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_safe_wal_bytes[3m]) >= 0) < 1073741824
         for: 1m
         labels:
           severity: critical
@@ -67,7 +109,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
 
       - alert: OutboxRelayWALRetained
-        expr: max by (slot) (outbox_relay_slot_retained_bytes) > 5 * 1073741824
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_retained_bytes[3m])) > 5 * 1073741824
         for: 10m
         labels:
           severity: warning
@@ -77,7 +119,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaywalretained
 
       - alert: OutboxRelayLate
-        expr: max by (slot) (outbox_relay_oldest_unacked_age_seconds) > 60
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_oldest_unacked_age_seconds[3m])) > 60
         for: 5m
         labels:
           severity: warning
@@ -87,7 +129,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaylate
 
       - alert: OutboxRelayBehind
-        expr: min by (slot) (outbox_relay_confirmed_lag_bytes) > 1073741824
+        expr: min by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_confirmed_lag_bytes[3m])) > 1073741824
         for: 15m
         labels:
           severity: warning
@@ -97,7 +139,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaybehind
 
       - alert: OutboxRelayPublishFailing
-        expr: sum by (slot, reason) (increase(outbox_relay_publish_failures_total[5m])) > 0
+        expr: sum by (cluster, namespace, job, service, database, slot, reason) (increase(outbox_relay_publish_failures_total[5m])) > 0
         for: 10m
         labels:
           severity: warning
@@ -109,7 +151,7 @@ groups:
       # Here and below: increase() misses a counter that is already positive at its first scrape.
       - alert: OutboxRelayDeadLetters
         expr: |
-          sum by (slot, reason) (
+          sum by (cluster, namespace, job, service, database, slot, reason) (
             increase(outbox_relay_dead_letters_total[15m]) > 0
             or (outbox_relay_dead_letters_total unless outbox_relay_dead_letters_total offset 15m)
           ) > 0
@@ -122,7 +164,7 @@ groups:
 
       - alert: OutboxRelaySchemaLost
         expr: |
-          sum by (slot) (
+          sum by (cluster, namespace, job, service, database, slot) (
             increase(outbox_relay_schema_registry_requests_total{result="lost"}[15m]) > 0
             or (outbox_relay_schema_registry_requests_total{result="lost"} unless outbox_relay_schema_registry_requests_total{result="lost"} offset 15m)
           ) > 0
@@ -134,7 +176,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayschemalost
 
       - alert: OutboxRelayReconnecting
-        expr: sum by (slot, reason) (increase(outbox_relay_reconnects_total[15m])) > 5
+        expr: sum by (cluster, namespace, job, service, database, slot, reason) (increase(outbox_relay_reconnects_total[15m])) > 5
         labels:
           severity: warning
         annotations:
@@ -143,7 +185,10 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayreconnecting
 
       - alert: OutboxRelaySlotUnobserved
-        expr: max by (slot) (outbox_relay_ready) unless max by (slot) (outbox_relay_slot_sampled_timestamp_seconds) unless max by (slot) (outbox_relay_polling_ready_events)
+        expr: |
+          max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_ready[3m]))
+          unless max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_sampled_timestamp_seconds[3m]))
+          unless max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_polling_ready_events[3m]))
         for: 5m
         labels:
           severity: warning
@@ -164,7 +209,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
       - alert: OutboxRelaySlotRecovered
-        expr: time() - max by (slot) (max_over_time(outbox_relay_last_recovery_timestamp_seconds[1h])) < 3600
+        expr: time() - max by (cluster, namespace, job, service, database, slot) (max_over_time(outbox_relay_last_recovery_timestamp_seconds[1h])) < 3600
         labels:
           severity: warning
         annotations:
@@ -173,7 +218,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotrecovered
 
       - alert: OutboxRelaySlotUnrecoverable
-        expr: max by (slot) (outbox_relay_slot_recoverable) == 0
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_recoverable[3m])) == 0
         for: 15m
         labels:
           severity: warning
@@ -182,8 +227,21 @@ groups:
           description: Events still flow, but a failover or upgrade that loses the slot would stop the relay.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunrecoverable
 
+      - alert: OutboxRelayModeSwitchPending
+        expr: |
+          max by (cluster, namespace, job, service, database, slot) (
+            last_over_time(outbox_relay_mode_switch_pending[3m]) unless max_over_time(outbox_relay_ready[3m]) == 0
+          ) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The relay of slot {{ $labels.slot }} does not run in its configured mode
+          description: Events still flow. A mode switch is blocked, or a slot recovery has not returned to the WAL.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaymodeswitchpending
+
       - alert: OutboxRelayUpdatesIgnored
-        expr: sum by (slot) (increase(outbox_relay_ignored_changes_total{operation="update"}[15m])) > 0
+        expr: sum by (cluster, namespace, job, service, database, slot) (increase(outbox_relay_ignored_changes_total{operation="update"}[15m])) > 0
         labels:
           severity: warning
         annotations:
@@ -193,7 +251,7 @@ groups:
 
       - alert: OutboxRelayInvalidHeaders
         expr: |
-          sum by (slot, reason) (
+          sum by (cluster, namespace, job, service, database, slot, reason) (
             increase(outbox_relay_invalid_headers_total[15m]) > 0
             or (outbox_relay_invalid_headers_total unless outbox_relay_invalid_headers_total offset 15m)
           ) > 0
@@ -205,7 +263,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayinvalidheaders
 
       - alert: OutboxRelayVacuumHeld
-        expr: max by (slot) (outbox_relay_slot_catalog_xmin_age) > 100000000
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_catalog_xmin_age[3m])) > 100000000
         for: 10m
         labels:
           severity: warning
@@ -215,7 +273,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayvacuumheld
 
       - alert: OutboxRelayTableBehind
-        expr: max by (slot) (outbox_relay_polling_ready_events) > 100000
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_polling_ready_events[3m])) > 100000
         for: 15m
         labels:
           severity: warning
@@ -225,7 +283,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaytablebehind
 
       - alert: OutboxRelayGapsOpen
-        expr: max by (slot) (outbox_relay_polling_open_gaps) > 1000
+        expr: max by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_polling_open_gaps[3m])) > 1000
         for: 10m
         labels:
           severity: warning
@@ -235,7 +293,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaygapsopen
 
       - alert: OutboxRelayLeaseTakeovers
-        expr: sum by (slot) (increase(outbox_relay_lease_takeovers_total[30m])) > 2
+        expr: sum by (cluster, namespace, job, service, database, slot) (increase(outbox_relay_lease_takeovers_total[30m])) > 2
         labels:
           severity: warning
         annotations:
@@ -244,7 +302,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayleasetakeovers
 
       - alert: OutboxRelayFenced
-        expr: sum by (slot) (increase(outbox_relay_kafka_fenced_total[15m])) > 3
+        expr: sum by (cluster, namespace, job, service, database, slot) (increase(outbox_relay_kafka_fenced_total[15m])) > 3
         labels:
           severity: warning
         annotations:
@@ -254,7 +312,7 @@ groups:
 
       - alert: OutboxRelayEventsVanish
         expr: |
-          sum by (slot) (
+          sum by (cluster, namespace, job, service, database, slot) (
             increase(outbox_relay_vanished_positions_total[15m]) > 0
             or (outbox_relay_vanished_positions_total unless outbox_relay_vanished_positions_total offset 15m)
           ) > 0
@@ -268,7 +326,7 @@ groups:
   - name: outbox-pruner
     rules:
       - alert: OutboxPrunerStale
-        expr: time() - max by (table) (outbox_pruner_last_success_timestamp_seconds) > 3600
+        expr: time() - max by (cluster, namespace, job, service, database, table) (last_over_time(outbox_pruner_last_success_timestamp_seconds[3m])) > 3600
         for: 10m
         labels:
           severity: warning
@@ -277,8 +335,37 @@ groups:
           description: The table grows. Nothing is lost.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerstale
 
+      - alert: OutboxPrunerDown
+        expr: |
+          min by (cluster, namespace, job, service, database) (avg_over_time(up{job="outbox-pruner"}[5m])) <= 0.5
+          or max by (cluster, namespace, job, service, database) (max_over_time(outbox_pruner_build_info[6h]))
+            unless count_over_time(max by (cluster, namespace, job, service, database) (outbox_pruner_build_info)[5m:1m]) > 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A pruner is down
+          description: It cannot be scraped, or has disappeared within the last 6 hours. The table grows. Nothing is lost.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerdown
+
+      # A pruner with -once is not scraped, so the relay and kube-state-metrics report on it. 26 hours suit a daily schedule.
+      - alert: OutboxPrunerOverdue
+        expr: |
+          time() - max by (cluster, namespace, job, service, database, slot) (max_over_time(outbox_relay_pruner_last_pass_timestamp_seconds[15m])) > 26 * 3600
+          or time() - max by (cluster, namespace, cronjob) (
+            last_over_time(kube_cronjob_status_last_successful_time{cronjob=~".*outbox-pruner.*"}[3m])
+            or last_over_time(kube_cronjob_created{cronjob=~".*outbox-pruner.*"}[3m])
+          ) > 26 * 3600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The pruner of {{ or $labels.cronjob $labels.slot }} has not run for {{ $value | humanizeDuration }}
+          description: Its CronJob, timer or service is stopped or failing. The table grows. Nothing is lost.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxpruneroverdue
+
       - alert: OutboxPrunerFailing
-        expr: sum by (reason) (increase(outbox_pruner_failures_total[30m])) > 3
+        expr: sum by (cluster, namespace, job, service, database, reason) (increase(outbox_pruner_failures_total[30m])) > 3
         labels:
           severity: warning
         annotations:
@@ -287,7 +374,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerfailing
 
       - alert: OutboxPrunerRowsUnproven
-        expr: max by (table) (outbox_pruner_unproven_rows) > 0
+        expr: max by (cluster, namespace, job, service, database, table) (last_over_time(outbox_pruner_unproven_rows[3m])) > 0
         for: 6h
         labels:
           severity: warning
@@ -297,7 +384,7 @@ groups:
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerrowsunproven
 
       - alert: OutboxPrunerSlotUnnamed
-        expr: max by (table) (outbox_pruner_unnamed_slots) > 0
+        expr: max by (cluster, namespace, job, service, database, table) (last_over_time(outbox_pruner_unnamed_slots[3m])) > 0
         for: 15m
         labels:
           severity: warning

@@ -13,11 +13,12 @@ tests:
       - { series: 'process_start_time_seconds{job="outbox-relay", instance="b"}', values: "1000x30 2000x30" }
       - { series: 'outbox_relay_ready{job="outbox-relay", instance="a", slot="s"}', values: "1x60" }
       - { series: 'outbox_relay_ready{job="outbox-relay", instance="b", slot="s"}', values: "0x60" }
+      - { series: 'outbox_relay_phase{job="outbox-relay", instance="b", slot="s", phase="waiting_for_slot"}', values: "1x60" }
       - { series: 'outbox_relay_slot_state{instance="a", slot="s", state="lost"}', values: "0x60" }
       - { series: 'outbox_relay_slot_state{instance="a", slot="s", state="missing"}', values: "1 0x59" }
       - { series: 'outbox_relay_slot_safe_wal_bytes{instance="a", slot="s"}', values: "-1x60" }
       - { series: 'outbox_relay_slot_retained_bytes{instance="a", slot="s"}', values: "16777216x60" }
-      - { series: 'outbox_relay_slot_sampled_timestamp_seconds{instance="a", slot="s"}', values: "1+60x60" }
+      - { series: 'outbox_relay_slot_sampled_timestamp_seconds{job="outbox-relay", instance="a", slot="s"}', values: "1+60x60" }
       - { series: 'outbox_relay_slot_created_total{job="outbox-relay", instance="a", slot="s"}', values: "0x60" }
       - { series: 'outbox_relay_slot_catalog_xmin_age{instance="a", slot="s"}', values: "1000x60" }
       - { series: 'outbox_relay_oldest_unacked_age_seconds{instance="a", slot="s"}', values: "0.2x60" }
@@ -30,6 +31,8 @@ tests:
       - { eval_time: 30m, alertname: OutboxRelayDown }
       - { eval_time: 30m, alertname: OutboxRelayGone }
       - { eval_time: 30m, alertname: OutboxRelayNotReady }
+      - { eval_time: 30m, alertname: OutboxRelayDegraded }
+      - { eval_time: 30m, alertname: OutboxRelayLabelsAmbiguous }
       - { eval_time: 35m, alertname: OutboxRelayRestarting }
       - { eval_time: 1m, alertname: OutboxRelaySlotLost }
       - { eval_time: 30m, alertname: OutboxRelaySlotLost }
@@ -83,7 +86,7 @@ tests:
       - eval_time: 14m
         alertname: OutboxRelayDown
         exp_alerts:
-          - exp_labels: { severity: critical }
+          - exp_labels: { severity: critical, job: outbox-relay }
             exp_annotations: &down
               summary: No outbox-relay can be scraped
               description: If no relay is running, events are delayed and the slot retains WAL.
@@ -97,7 +100,7 @@ tests:
       - eval_time: 5m
         alertname: OutboxRelayDown
         exp_alerts:
-          - exp_labels: { severity: critical }
+          - exp_labels: { severity: critical, job: outbox-relay }
             exp_annotations: *down
 
   - name: one of two slots has lost its relay
@@ -162,7 +165,7 @@ tests:
           - exp_labels: { severity: critical, job: outbox-relay, instance: a }
             exp_annotations:
               summary: outbox-relay on a keeps restarting
-              description: It restarted 4 times in 15 minutes. Its exit code says whether a restart can help.
+              description: It restarted 4 times recently. Its exit code says whether a restart can help.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayrestarting
 
   - name: the slot is invalidated, and the relay ends soon after

@@ -70,13 +70,14 @@ func New(s *settings.Settings, host Host) (*Service, error) {
 		Brokers:  s.Kafka.BootstrapServers,
 		Options:  s.Set.Effective(),
 	})
+	pruner := s.NewPrunerWatcher(host.Registry, host.Log)
 	service := &Service{
 		settings: s,
 		host:     host,
 		relay:    engine,
 		producer: producer,
 		page:     page,
-		tasks:    []func(context.Context){page.Run, tracer.Run, metricExporter.Run, heartbeats.Run},
+		tasks:    []func(context.Context){page.Run, tracer.Run, metricExporter.Run, heartbeats.Run, pruner.Run},
 	}
 	service.handler = sync.OnceValue(service.newHandler)
 	return service, nil

@@ -7,12 +7,15 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/promtest"
 )
 
 const (
 	dashboardFile = "deploy/grafana/outbox-relay.json"
 	alertsFile    = "deploy/prometheus/alerts.yml"
 	ruleFile      = "deploy/kubernetes/monitoring/prometheusrule.yaml"
+	chartAlerts   = "deploy/helm/outbox-relay/files/alerts.yml"
 	runbook       = "https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#"
 )
 
@@ -71,7 +74,7 @@ func TestAlertsHaveAPage(t *testing.T) {
 // TestAlertsFire has Prometheus' own tool evaluate the rules over series of trouble and of what looks like it.
 func TestAlertsFire(t *testing.T) {
 	t.Parallel()
-	promtool := prometheusTool(t, "promtool")
+	promtool := promtest.Tool(t, "promtool")
 	succeed(t, promtool, "check", "rules", filepath.Join(root, alertsFile))
 	out := succeed(t, promtool, "test", "rules", filepath.Join(root, "deploy/prometheus/alerts_test.yml"))
 	if !strings.Contains(out, "SUCCESS") {
@@ -90,7 +93,7 @@ metadata:
 spec:
 `
 
-// TestPrometheusRule: the operator's resource has the same alerts.
+// TestPrometheusRule: the operator's resource and the chart have the same alerts.
 func TestPrometheusRule(t *testing.T) {
 	t.Parallel()
 	text := read(t, alertsFile)
@@ -103,4 +106,5 @@ func TestPrometheusRule(t *testing.T) {
 		b.WriteString(line)
 	}
 	same(t, ruleFile, b.String())
+	same(t, chartAlerts, "# Generated from "+alertsFile+" by make docs.\n"+text[strings.Index(text, "groups:"):])
 }

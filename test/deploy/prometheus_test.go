@@ -17,6 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/promtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -50,7 +51,7 @@ func startPrometheus(t *testing.T, targets ...string) *prometheus {
 	}
 	p := &prometheus{addr: freeAddress(t)}
 	p.Proc = proctest.StartProgram(t, procs.Config{
-		Path: prometheusTool(t, "prometheus"),
+		Path: promtest.Tool(t, "prometheus"),
 		Args: []string{"--config.file=" + file, "--storage.tsdb.path=" + filepath.Join(dir, "data"), "--web.listen-address=" + p.addr, "--log.level=warn"},
 	})
 	if _, err := procs.WaitStatus(wait.Context(t, time.Minute), p.addr, "/-/ready", 200); err != nil {
@@ -92,6 +93,9 @@ func (p *prometheus) until(t *testing.T, expr string) {
 	}
 }
 
+// variable is a selector of the dashboard, such as $slot.
+var variable = regexp.MustCompile(`\$[a-z]+`)
+
 // queries are all expressions of the dashboard, wherever they stand in its JSON.
 func queries(node any) []string {
 	var all []string
@@ -102,7 +106,7 @@ func queries(node any) []string {
 		}
 	case map[string]any:
 		if expr, ok := node["expr"].(string); ok {
-			all = append(all, strings.NewReplacer("$__rate_interval", "1m", "$slot", ".*", "$__range", "1h").Replace(expr))
+			all = append(all, variable.ReplaceAllString(strings.NewReplacer("$__rate_interval", "1m", "$__range", "1h").Replace(expr), ".*"))
 		}
 		for _, child := range node {
 			all = append(all, queries(child)...)
@@ -119,11 +123,11 @@ var ownSeries = regexp.MustCompile(`\boutbox_(?:relay|pruner)_[a-z0-9_]+\b`)
 // the series.
 func TestQueriesAnswer(t *testing.T) {
 	t.Parallel()
-	prometheusTool(t, "prometheus")
+	promtest.Tool(t, "prometheus")
 	r := startRelay(t, "deploy_queries")
 	r.publish(t)
 	scrape := r.awaitSeries(t, "outbox_relay_slot_safe_wal_bytes")
-	lint(t, prometheusTool(t, "promtool"), scrape)
+	lint(t, promtest.Tool(t, "promtool"), scrape)
 	pruner := startPruner(t, r)
 	p := startPrometheus(t, "relay:9290", r.addr, "pruner:9291", pruner)
 	p.until(t, `rate(outbox_relay_events_total[1m])`) // two scrapes
@@ -182,6 +186,25 @@ func TestSeriesAreDocumented(t *testing.T) {
 	for _, name := range documented {
 		if !slices.Contains(shown, name) && !slices.Contains(shown, name+"_bucket") {
 			t.Errorf("%s is not on the dashboard", name)
+		}
+	}
+}
+
+func TestDashboardTellsDeploymentsApart(t *testing.T) {
+	t.Parallel()
+	var dashboard any
+	if err := json.Unmarshal([]byte(read(t, dashboardFile)), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	const labels = "cluster, namespace, job, service, database"
+	selector := strings.ReplaceAll(labels, ",", `=~".*",`) + `=~".*"`
+	aggregation := regexp.MustCompile(`\b(sum|min|max|avg|count) ?(by )?\(`)
+	for _, expr := range queries(dashboard) {
+		if strings.Count(expr, "{"+selector) != len(ownSeries.FindAllString(expr, -1)) {
+			t.Errorf("a series ignores the selected deployment: %s", expr)
+		}
+		if strings.Count(expr, " by ("+labels) != len(aggregation.FindAllString(expr, -1)) {
+			t.Errorf("an aggregation mixes deployments: %s", expr)
 		}
 	}
 }

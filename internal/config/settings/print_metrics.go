@@ -6,6 +6,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/heartbeat"
+	"github.com/outbox-relay/outbox-relay/internal/engine/prunerwatch"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 )
 
@@ -16,4 +17,5 @@ func declarePrintMetrics(g *options.Group) {
 func RegisterAllMetrics(registry prometheus.Registerer) {
 	health.RegisterAll(registry)
 	heartbeat.NewMetrics(registry, "")
+	prunerwatch.New(prunerwatch.Config{}, registry)
 }

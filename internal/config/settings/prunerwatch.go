@@ -1,0 +1,29 @@
+package settings
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/engine/prunerwatch"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// NewPrunerWatcher returns the task that exports the time of the pruner's last pass.
+func (s *Settings) NewPrunerWatcher(registerer prometheus.Registerer, log zerolog.Logger) *prunerwatch.Watcher {
+	database := s.Connection()
+	config := prunerwatch.Config{
+		Slot:     database.Slot,
+		Dial:     database.Dial,
+		State:    install.DefaultState,
+		Outboxes: database.Tables,
+		Interval: prunerwatch.Interval,
+		Log:      log,
+	}
+	// An invalid name is the pruner's error to report. It must not stop the relay.
+	text, _ := s.Set.PeerValue("state.table")
+	if name, err := replication.ParseName(text); err == nil {
+		config.State = name
+	}
+	return prunerwatch.New(config, registerer)
+}
