@@ -8,12 +8,14 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/apicurio"
 	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
+	"github.com/outbox-relay/outbox-relay/test/harness/helm"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/promtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
@@ -42,7 +44,15 @@ func quickSteps() []step {
 
 // slowSteps prepare make test-slow.
 func slowSteps() []step {
-	steps := []step{{name: "Debezium", run: find(debezium.Fetch)}}
+	steps := []step{
+		{name: "Debezium", run: find(debezium.Fetch)},
+		{name: "Helm", run: find(helm.Build)},
+		{
+			name:     "Prometheus",
+			run:      find(func(ctx context.Context) (string, error) { return promtest.Find(ctx, "promtool") }),
+			optional: true, // it comes from apt-get
+		},
+	}
 	for _, version := range release.All {
 		steps = append(steps, step{
 			name:     "release " + string(version),

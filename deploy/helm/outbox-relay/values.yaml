@@ -33,7 +33,7 @@ relay:
   # topic.creation.default.partitions: 12
   # topic.creation.default.replication.factor: 3
   log.format: json
-# Name of an existing Secret with the password files.
+# Name of an existing Secret with the password files; "" for a login without a password.
 relaySecret: outbox-relay
 
 # A Job that runs outbox-relay -setup before each installation and upgrade.
@@ -51,6 +51,7 @@ web:
   livenessProbe: {}
 
 # The identity of the relay's and the pruner's pods. Without a name or create, it is the namespace's default account.
+# With create, the setup runs as RELEASE-outbox-setup, which has the same annotations.
 serviceAccount:
   create: false
   name: ""
@@ -65,9 +66,21 @@ resources:
 # Above the option shutdown.timeout (20s).
 terminationGracePeriodSeconds: 30
 podAnnotations: {}
+# Replaces the default, which prefers a different node for each relay.
+topologySpreadConstraints: []
+
+# These apply to the pods of the pruner and the setup too; of affinity, only nodeAffinity does.
+podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
+priorityClassName: ""
+extraVolumes: []
+extraVolumeMounts: []
+# Fields that replace the chart's, which meet the "restricted" Pod Security Standard. null removes a field:
+# for OpenShift, set podSecurityContext to {runAsUser: null, runAsGroup: null, fsGroup: null}.
+podSecurityContext: {}
+securityContext: {}
 
 podDisruptionBudget:
   enabled: true
@@ -77,6 +90,10 @@ serviceMonitor:
   interval: 15s
   labels: {}
   endpoint: {} # replaces fields of the scraped endpoint, such as scheme, tlsConfig or basicAuth
+# The alerts cover every deployment that a Prometheus scrapes, so enable them in one release.
+prometheusRule:
+  enabled: false
+  labels: {}
 
 pruner:
   enabled: false
@@ -84,6 +101,9 @@ pruner:
   # Options that only the pruner gets. With database.user or database.url, it has a role of its own.
   options:
     retention: 168h
+    # The default is public.outbox alone. It is the relay's list only if that does not include public.outbox, and the
+    # pruner has no database.url of its own.
+    # table.include.list: public.outbox,public.audit_outbox
   # Name of an existing Secret with that role's password, under the key database-password.
   secret: outbox-pruner
   env: []

@@ -44,8 +44,8 @@ func TestChartSetsServiceAccountAndEnvironment(t *testing.T) {
 		"{create: true, annotations: {role: a}}": {"shop-outbox-relay", "shop-outbox-relay", "a"},
 	} {
 		m := renderValues(t, "{serviceAccount: "+account+", "+env+", pruner: {enabled: true, "+env+"}}")
-		if m.account.Name != want.created || m.account.Annotations["role"] != want.role {
-			t.Errorf("%s: created %+v", account, m.account.ObjectMeta)
+		if created := m.accounts[want.used]; created.Name != want.created || created.Annotations["role"] != want.role {
+			t.Errorf("%s: created %+v", account, m.accounts)
 		}
 		for _, pod := range []corev1.PodSpec{m.deployment.Spec.Template.Spec, m.cronJob.Spec.JobTemplate.Spec.Template.Spec} {
 			if got := pod.Containers[0].Env; pod.ServiceAccountName != want.used || len(got) != 1 || got[0].Value != "eu-west-1" {

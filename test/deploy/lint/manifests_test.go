@@ -2,15 +2,11 @@ package lint_test
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -19,7 +15,11 @@ import (
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
+
+	"github.com/outbox-relay/outbox-relay/test/deploy/lint"
 )
+
+const chartDir = root + "/deploy/helm/outbox-relay"
 
 // kustomized are the objects of a folder, as kubectl apply -k makes them.
 func kustomized(t *testing.T, folder string) []string {
@@ -43,26 +43,13 @@ func kustomizedAt(t *testing.T, path string) []string {
 // rendered are the objects of the chart with some values changed, as helm template prints them.
 func rendered(t *testing.T, values map[string]any) []string {
 	t.Helper()
-	chart, err := loader.Load(filepath.Join(root, "deploy/helm/outbox-relay"))
+	text, err := yaml.Marshal(values)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := chart.Validate(); err != nil {
-		t.Fatal(err)
-	}
-	all, err := chartutil.ToRenderValues(chart, values, chartutil.ReleaseOptions{Name: "shop", Namespace: "shop", IsInstall: true}, nil)
+	objects, err := lint.Render(chartDir, "shop", text)
 	if err != nil {
 		t.Fatal(err)
-	}
-	files, err := engine.Engine{Strict: true}.Render(chart, all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var objects []string
-	for name, text := range files {
-		if strings.HasSuffix(name, ".yaml") && strings.TrimSpace(text) != "" {
-			objects = append(objects, regexp.MustCompile(`(?m)^---$`).Split(text, -1)...)
-		}
 	}
 	return objects
 }
@@ -73,7 +60,7 @@ type manifests struct {
 	cronJob    batchv1.CronJob
 	job        batchv1.Job
 	service    corev1.Service
-	account    corev1.ServiceAccount
+	accounts   map[string]corev1.ServiceAccount
 	budget     policyv1.PodDisruptionBudget
 	policy     networkingv1.NetworkPolicy
 	monitor    monitoringv1.ServiceMonitor
@@ -84,21 +71,25 @@ type manifests struct {
 // decode reads each object strictly: a field that Kubernetes does not know is an error.
 func decode(t *testing.T, objects []string) *manifests {
 	t.Helper()
-	m := &manifests{configs: map[string]corev1.ConfigMap{}}
+	m := &manifests{configs: map[string]corev1.ConfigMap{}, accounts: map[string]corev1.ServiceAccount{}}
 	for _, text := range objects {
 		var head struct{ Kind string }
 		if err := yaml.Unmarshal([]byte(text), &head); err != nil {
 			t.Fatal(err)
 		}
 		var config corev1.ConfigMap
+		var account corev1.ServiceAccount
 		object := map[string]any{
 			"Job": &m.job, "Deployment": &m.deployment, "CronJob": &m.cronJob, "Service": &m.service, "ConfigMap": &config, "PodDisruptionBudget": &m.budget,
-			"NetworkPolicy": &m.policy, "ServiceMonitor": &m.monitor, "PrometheusRule": &m.rule, "ServiceAccount": &m.account,
+			"NetworkPolicy": &m.policy, "ServiceMonitor": &m.monitor, "PrometheusRule": &m.rule, "ServiceAccount": &account,
 		}[head.Kind]
 		if err := yaml.UnmarshalStrict([]byte(text), object); err != nil {
 			t.Errorf("%s: %v", head.Kind, err)
 		}
 		m.configs[config.Name] = config
+		if head.Kind == "ServiceAccount" {
+			m.accounts[account.Name] = account
+		}
 	}
 	return m
 }
@@ -111,6 +102,7 @@ func TestManifests(t *testing.T) {
 		"helm": rendered(t, map[string]any{
 			"pruner":           map[string]any{"enabled": true},
 			"serviceMonitor":   map[string]any{"enabled": true, "labels": map[string]any{"release": "prometheus"}},
+			"prometheusRule":   map[string]any{"enabled": true},
 			"podAnnotations":   map[string]any{"example": "yes"},
 			"imagePullSecrets": []any{map[string]any{"name": "registry"}},
 			"nodeSelector":     map[string]any{"disk": "fast"},
@@ -122,8 +114,11 @@ func TestManifests(t *testing.T) {
 			t.Parallel()
 			m := decode(t, objects)
 			m.checkSelectors(t)
-			m.checkOptions(t, m.deployment.Spec.Template.Spec, "outbox.conf")
-			m.checkOptions(t, m.cronJob.Spec.JobTemplate.Spec.Template.Spec, "outbox.conf")
+			if len(m.rule.Spec.Groups) == 0 {
+				t.Error("there are no alerts")
+			}
+			m.checkOptions(t, m.deployment.Spec.Template, "outbox.conf")
+			m.checkOptions(t, m.cronJob.Spec.JobTemplate.Spec.Template, "outbox.conf")
 			if options := m.configs["shop-outbox-relay"].Data["outbox.conf"]; name == "helm" && !strings.Contains(options, "max.request.size=10485760\n") {
 				t.Errorf("the chart writes the options\n%s", options)
 			}
@@ -157,17 +152,10 @@ func matches(selector, labels map[string]string) bool {
 }
 
 // checkOptions: the program reads its options where they are mounted.
-func (m *manifests) checkOptions(t *testing.T, pod corev1.PodSpec, file string) {
+func (m *manifests) checkOptions(t *testing.T, pod corev1.PodTemplateSpec, file string) {
 	t.Helper()
-	for _, v := range pod.Volumes {
-		if v.ConfigMap == nil || m.configs[v.ConfigMap.Name].Data[file] == "" {
-			continue
-		}
-		c := pod.Containers[0]
-		i := slices.IndexFunc(c.VolumeMounts, func(mount corev1.VolumeMount) bool { return mount.Name == v.Name })
-		if i >= 0 && slices.Contains(c.Args, "-config="+c.VolumeMounts[i].MountPath+"/"+file) {
-			return
-		}
+	path := "/etc/outbox-relay/" + file
+	if !slices.Contains(pod.Spec.Containers[0].Args, "-config="+path) || m.file(t, pod, path) == "" {
+		t.Errorf("nothing mounts %s and reads it", file)
 	}
-	t.Errorf("nothing mounts %s and reads it", file)
 }

@@ -49,10 +49,19 @@ func mounted(t *testing.T, pod corev1.PodSpec, path string) corev1.Volume {
 	return corev1.Volume{}
 }
 
-// file returns the content of a file from a ConfigMap.
-func (m *manifests) file(t *testing.T, pod corev1.PodSpec, path string) string {
+// file returns the content of a file from a ConfigMap or from the pod's annotations.
+func (m *manifests) file(t *testing.T, pod corev1.PodTemplateSpec, path string) string {
 	t.Helper()
-	return m.configs[mounted(t, pod, path).ConfigMap.Name].Data[filepath.Base(path)]
+	volume := mounted(t, pod.Spec, path)
+	if volume.ConfigMap != nil {
+		return m.configs[volume.ConfigMap.Name].Data[filepath.Base(path)]
+	}
+	for _, item := range volume.DownwardAPI.Items {
+		if item.Path == filepath.Base(path) {
+			return pod.Annotations[strings.TrimSuffix(strings.TrimPrefix(item.FieldRef.FieldPath, "metadata.annotations['"), "']")]
+		}
+	}
+	return ""
 }
 
 const configPath = "/etc/outbox-relay/outbox.conf"
@@ -64,6 +73,22 @@ func TestRollingUpdateWaitsForAStandby(t *testing.T) {
 		if rolling.MaxSurge.IntValue() != 1 || rolling.MaxUnavailable.String() != "0" || probe.Path != "/availablez" || probe.Scheme != "" {
 			t.Errorf("%s: %v with %v", name, rolling, probe)
 		}
+	}
+}
+
+// While a rollout is stuck, the old ReplicaSet creates pods among the new revision's objects.
+func TestFailedRolloutLeavesThePreviousRevisionIntact(t *testing.T) {
+	t.Parallel()
+	previous := renderValues(t, "{relay: {bootstrap.servers: 'good:9092'}, web: {tlsSecret: tls}}")
+	failed := renderValues(t, "{relay: {bootstrap.servers: 'bad:9092'}}")
+	pod := previous.deployment.Spec.Template
+	for _, path := range []string{configPath, "/etc/outbox-relay/web.yml"} {
+		if got, want := failed.file(t, pod, path), previous.file(t, pod, path); got != want || want == "" {
+			t.Errorf("a new pod of the previous revision reads %s as\n%s\nwant\n%s", path, got, want)
+		}
+	}
+	if config := failed.file(t, failed.deployment.Spec.Template, configPath); !strings.Contains(config, "=bad:9092\n") {
+		t.Errorf("the new revision reads\n%s", config)
 	}
 }
 
@@ -80,7 +105,7 @@ func TestTLS(t *testing.T) {
 			Files map[string]string `json:"tls_server_config"`
 		}
 		path := strings.TrimPrefix(relay.Args[len(relay.Args)-1], "-web.config.file=")
-		if err := yaml.UnmarshalStrict([]byte(m.file(t, pod, path)), &web); err != nil {
+		if err := yaml.UnmarshalStrict([]byte(m.file(t, m.deployment.Spec.Template, path)), &web); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range []string{"cert_file", "key_file"} {
@@ -113,9 +138,11 @@ func TestSetupJobSharesTheConfiguration(t *testing.T) {
 	chart := renderValues(t, "{setup: {enabled: true}, pruner: {enabled: true}, relay: {slot.name: mine}, env: [{name: A, value: b}]}")
 	for name, m := range map[string]*manifests{"helm": chart, "kustomize": overlay(t)} {
 		relay, setup := m.deployment.Spec.Template.Spec, m.job.Spec.Template.Spec
-		for _, pod := range []corev1.PodSpec{setup, m.cronJob.Spec.JobTemplate.Spec.Template.Spec} {
-			m.checkOptions(t, pod, "outbox.conf")
-			if config := m.file(t, pod, configPath); config != m.file(t, relay, configPath) || !strings.Contains(config, "slot.name=mine\n") {
+		relayConfig := m.file(t, m.deployment.Spec.Template, configPath)
+		for _, template := range []corev1.PodTemplateSpec{m.job.Spec.Template, m.cronJob.Spec.JobTemplate.Spec.Template} {
+			pod := template.Spec
+			m.checkOptions(t, template, "outbox.conf")
+			if config := m.file(t, template, configPath); config != relayConfig || !strings.Contains(config, "slot.name=mine\n") {
 				t.Errorf("%s: %s reads\n%s", name, pod.Containers[0].Name, config)
 			}
 			if mounted(t, pod, "/run/secrets/outbox-relay/database-password").Secret.SecretName != "outbox-relay" || pod.Containers[0].Image != relay.Containers[0].Image {
@@ -148,7 +175,7 @@ func TestChartKeepsThePrunersOwnRole(t *testing.T) {
 	} {
 		m := renderValues(t, "pruner: {enabled: true, options: "+options+"}")
 		pod := m.cronJob.Spec.JobTemplate.Spec.Template.Spec
-		config := m.file(t, pod, configPath)
+		config := m.file(t, m.cronJob.Spec.JobTemplate.Spec.Template, configPath)
 		if strings.Contains(config, "\npruner.database.password.file="+password+"\n") != wantPassword || !strings.Contains(config, "\npruner.retention=168h\n") {
 			t.Errorf("%s:\n%s", options, config)
 		}

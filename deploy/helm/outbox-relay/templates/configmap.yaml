@@ -1,13 +1,11 @@
+# The pruner's options. Relays of earlier charts read this ConfigMap too, until a rollout has replaced them.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-outbox-relay
+  name: {{ include "outbox-relay.name" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
 data:
-  outbox.conf: | {{- include "outbox-relay.config" . | nindent 4 }}
+  outbox.conf: | {{- include "outbox-relay.prunerConfig" . | nindent 4 }}
   {{- if (.Values.web).tlsSecret }}
-  web.yml: |
-    tls_server_config:
-      cert_file: /run/secrets/outbox-relay-tls/tls.crt
-      key_file: /run/secrets/outbox-relay-tls/tls.key
+  web.yml: | {{- include "outbox-relay.webConfig" . | nindent 4 }}
   {{- end }}

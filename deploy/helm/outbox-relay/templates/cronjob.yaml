@@ -2,7 +2,7 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-outbox-pruner
+  name: {{ include "outbox-relay.prunerName" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
     app.kubernetes.io/component: pruner
 spec:
@@ -19,17 +19,10 @@ spec:
             onExitCodes: { operator: In, values: [2, 3] }
       template:
         metadata:
-          labels: {{- include "outbox-relay.labels" . | nindent 12 }}
-            app.kubernetes.io/component: pruner
+          labels: {{- include "outbox-relay.podLabels" (dict "root" . "component" "pruner") | nindent 12 }}
         spec:
-          restartPolicy: Never
           serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
-          automountServiceAccountToken: false
-          enableServiceLinks: false
-          securityContext: {{- include "outbox-relay.podSecurity" . | nindent 12 }}
-          {{- with .Values.imagePullSecrets }}
-          imagePullSecrets: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          {{- include "outbox-relay.jobPod" . | nindent 10 }}
           containers:
             - name: outbox-pruner
               image: {{ include "outbox-relay.image" . }}
@@ -48,6 +41,6 @@ spec:
           volumes:
             - name: config
               configMap:
-                name: {{ .Release.Name }}-outbox-relay
-            {{- include "outbox-relay.jobSecrets" . | nindent 12 }}
+                name: {{ include "outbox-relay.name" . }}
+            {{- include "outbox-relay.jobVolumes" . | nindent 12 }}
 {{- end }}

@@ -1,7 +1,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-outbox-relay
+  name: {{ include "outbox-relay.name" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
     app.kubernetes.io/component: relay
 spec:
@@ -17,21 +17,18 @@ spec:
       app.kubernetes.io/component: relay
   template:
     metadata:
-      labels: {{- include "outbox-relay.labels" . | nindent 8 }}
-        app.kubernetes.io/component: relay
+      labels: {{- include "outbox-relay.podLabels" (dict "root" . "component" "relay") | nindent 8 }}
       annotations:
-        # A changed option rolls the pod.
-        checksum/options: {{ include "outbox-relay.options" .Values.relay | sha256sum }}
+        # The options are part of the pod, so each revision keeps its own while a rollout is stuck or rolled back.
+        outbox-relay/outbox.conf: | {{- include "outbox-relay.config" . | nindent 10 }}
+        {{- if (.Values.web).tlsSecret }}
+        outbox-relay/web.yml: | {{- include "outbox-relay.webConfig" . | nindent 10 }}
+        {{- end }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{- include "outbox-relay.podSecurity" . | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "outbox-relay.pod" . | nindent 6 }}
       containers:
         - name: outbox-relay
           image: {{ include "outbox-relay.image" . }}
@@ -43,7 +40,7 @@ spec:
             {{- end }}
           ports:
             - name: http
-              containerPort: 9290
+              containerPort: {{ include "outbox-relay.listenAddress" .Values | regexFind "[1-9][0-9]*$" | default 9290 }}
           readinessProbe:
             {{- with (.Values.web).readinessProbe }}{{ toYaml . | nindent 12 }}{{ else }}
             {{- include "outbox-relay.probe" (dict "values" .Values "path" "/availablez" "flag" "-healthcheck.available") | nindent 12 }}
@@ -66,32 +63,34 @@ spec:
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- include "outbox-relay.containerSecurity" . | nindent 12 }}
-          volumeMounts:
-            - { name: config, mountPath: /etc/outbox-relay, readOnly: true }
-            - { name: secrets, mountPath: /run/secrets/outbox-relay, readOnly: true }
+          volumeMounts: {{- include "outbox-relay.mounts" . | nindent 12 }}
             {{- if (.Values.web).tlsSecret }}
             - { name: tls, mountPath: /run/secrets/outbox-relay-tls, readOnly: true }
             {{- end }}
       volumes:
         - name: config
-          configMap:
-            name: {{ .Release.Name }}-outbox-relay
-        - name: secrets
-          secret:
-            secretName: {{ .Values.relaySecret }}
-            defaultMode: 0440
+          downwardAPI:
+            items:
+              - { path: outbox.conf, fieldRef: { fieldPath: "metadata.annotations['outbox-relay/outbox.conf']" } }
+              {{- if (.Values.web).tlsSecret }}
+              - { path: web.yml, fieldRef: { fieldPath: "metadata.annotations['outbox-relay/web.yml']" } }
+              {{- end }}
+        {{- include "outbox-relay.volumes" . | nindent 8 }}
         {{- with (.Values.web).tlsSecret }}
         - name: tls
           secret:
             secretName: {{ . }}
             defaultMode: 0440
         {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
+      topologySpreadConstraints:
+        {{- with get .Values "topologySpreadConstraints" }}{{ toYaml . | nindent 8 }}{{ else }}
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "outbox-relay.labels" . | nindent 14 }}
+              app.kubernetes.io/component: relay
+        {{- end }}

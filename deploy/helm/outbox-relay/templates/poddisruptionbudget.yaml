@@ -2,7 +2,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}-outbox-relay
+  name: {{ include "outbox-relay.name" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
 spec:
   # One relay at a time, so that a standby remains. A single relay can be evicted too.

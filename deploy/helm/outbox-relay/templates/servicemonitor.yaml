@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}-outbox-relay
+  name: {{ include "outbox-relay.name" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
     {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
@@ -13,7 +13,7 @@ spec:
   {{- $endpoint := dict "port" "http" "interval" .Values.serviceMonitor.interval }}
   {{- with (.Values.web).tlsSecret }}
     {{- $_ := set $endpoint "scheme" "https" }}
-    {{- $_ := set $endpoint "tlsConfig" (dict "serverName" (print $.Release.Name "-outbox-relay") "ca" (dict "secret" (dict "name" . "key" "ca.crt"))) }}
+    {{- $_ := set $endpoint "tlsConfig" (dict "serverName" (include "outbox-relay.name" $) "ca" (dict "secret" (dict "name" . "key" "ca.crt"))) }}
   {{- end }}
   {{- range $name, $value := .Values.serviceMonitor.endpoint }}{{ $_ := set $endpoint $name $value }}{{ end }}
   endpoints: {{- list $endpoint | toYaml | nindent 4 }}

@@ -1,9 +1,9 @@
 {{- if (.Values.setup).enabled }}
-# Hooks run before the release's other objects are created or updated, so the Job has its own ConfigMap.
+# Hooks run before the release's other objects are created or updated, so the Job has its own ConfigMap and account.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-outbox-setup
+  name: {{ include "outbox-relay.setupName" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -11,11 +11,25 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 data:
   outbox.conf: | {{- include "outbox-relay.config" . | nindent 4 }}
+{{- if (.Values.serviceAccount).create }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "outbox-relay.setupName" . }}
+  labels: {{- include "outbox-relay.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- with .Values.serviceAccount.annotations }}{{ toYaml . | nindent 4 }}{{ end }}
+automountServiceAccountToken: false
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ .Release.Name }}-outbox-setup
+  name: {{ include "outbox-relay.setupName" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
     app.kubernetes.io/component: setup
   annotations:
@@ -31,19 +45,14 @@ spec:
         onExitCodes: { operator: In, values: [2, 3] }
   template:
     metadata:
-      labels: {{- include "outbox-relay.labels" . | nindent 8 }}
-        app.kubernetes.io/component: setup
+      labels: {{- include "outbox-relay.podLabels" (dict "root" . "component" "setup") | nindent 8 }}
     spec:
-      restartPolicy: Never
-      {{- if not (.Values.serviceAccount).create }}{{/* an account that the chart creates may not exist yet */}}
+      {{- if (.Values.serviceAccount).create }}
+      serviceAccountName: {{ include "outbox-relay.setupName" . }}
+      {{- else }}
       serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
       {{- end }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{- include "outbox-relay.podSecurity" . | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "outbox-relay.jobPod" . | nindent 6 }}
       containers:
         - name: outbox-setup
           image: {{ include "outbox-relay.image" . }}
@@ -63,12 +72,6 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: {{ .Release.Name }}-outbox-setup
-        {{- include "outbox-relay.jobSecrets" . | nindent 8 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+            name: {{ include "outbox-relay.setupName" . }}
+        {{- include "outbox-relay.jobVolumes" . | nindent 8 }}
 {{- end }}

@@ -1,0 +1,276 @@
+package upgrade_test
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/helm"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+const chartPath = "deploy/helm/outbox-relay"
+
+// object has the fields of a ConfigMap, Deployment or CronJob that decide what a container reads.
+type object struct {
+	Kind     string
+	Metadata struct{ Name string }
+	Data     map[string]string
+	Spec     struct {
+		Template    pod
+		JobTemplate struct{ Spec struct{ Template pod } } `yaml:"jobTemplate"`
+	}
+}
+
+type pod struct {
+	Metadata struct{ Annotations map[string]string }
+	Spec     struct {
+		Containers []container
+		Volumes    []volume
+	}
+}
+
+type container struct {
+	Command []string
+	Args    []string
+	Env     []struct {
+		Name  string
+		Value string
+	}
+	EnvFrom []struct {
+		SecretRef reference `yaml:"secretRef"`
+	} `yaml:"envFrom"`
+	VolumeMounts []struct {
+		Name      string
+		MountPath string `yaml:"mountPath"`
+	} `yaml:"volumeMounts"`
+}
+
+type volume struct {
+	Name        string
+	ConfigMap   reference `yaml:"configMap"`
+	Secret      reference
+	Projected   struct{ Sources []struct{ Secret reference } }
+	DownwardAPI struct {
+		Items []struct {
+			Path     string
+			FieldRef struct {
+				FieldPath string `yaml:"fieldPath"`
+			} `yaml:"fieldRef"`
+		}
+	} `yaml:"downwardAPI"`
+}
+
+type reference struct {
+	Name       string
+	SecretName string `yaml:"secretName"`
+	Optional   bool
+}
+
+// cluster holds the objects of a Helm release and the user's Secrets.
+type cluster struct {
+	objects map[string]object // by kind
+	secrets map[string]map[string]string
+}
+
+func installChart(t *testing.T, source, values string, secrets map[string]map[string]string) cluster {
+	t.Helper()
+	c := cluster{objects: map[string]object{}, secrets: secrets}
+	documents := yaml.NewDecoder(strings.NewReader(helm.Template(t, filepath.Join(source, chartPath), values)))
+	for {
+		var o object
+		if err := documents.Decode(&o); errors.Is(err, io.EOF) {
+			return c
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		c.objects[o.Kind] = o
+	}
+}
+
+func (c cluster) secret(t *testing.T, ref reference) map[string]string {
+	t.Helper()
+	name := cmp.Or(ref.Name, ref.SecretName)
+	if name != "" && c.secrets[name] == nil && !ref.Optional {
+		t.Fatalf("the pod does not start without the Secret %s", name)
+	}
+	return c.secrets[name]
+}
+
+func (c cluster) files(t *testing.T, p pod, v volume) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	if config := c.objects["ConfigMap"]; v.ConfigMap.Name == config.Metadata.Name {
+		maps.Copy(files, config.Data)
+	}
+	maps.Copy(files, c.secret(t, v.Secret))
+	for _, source := range v.Projected.Sources {
+		maps.Copy(files, c.secret(t, source.Secret))
+	}
+	for _, item := range v.DownwardAPI.Items {
+		files[item.Path] = p.Metadata.Annotations[strings.Split(item.FieldRef.FieldPath, "'")[1]]
+	}
+	return files
+}
+
+// run mounts a pod's volumes and returns what its container would execute.
+func (c cluster) run(t *testing.T, p pod, version programs) procs.Config {
+	t.Helper()
+	root, container := filesystem(t.TempDir()), p.Spec.Containers[0]
+	for _, mount := range container.VolumeMounts {
+		v := p.Spec.Volumes[slices.IndexFunc(p.Spec.Volumes, func(v volume) bool { return v.Name == mount.Name })]
+		for name, content := range c.files(t, p, v) {
+			root.write(t, filepath.Join(mount.MountPath, name), root.rebase(content))
+		}
+	}
+	var env []string
+	for _, source := range container.EnvFrom {
+		for name, value := range c.secret(t, source.SecretRef) {
+			env = append(env, name+"="+value)
+		}
+	}
+	for _, variable := range container.Env {
+		env = append(env, variable.Name+"="+variable.Value)
+	}
+	if container.Command == nil {
+		container.Command = []string{"outbox-relay"}
+	}
+	return root.command(version, slices.Concat(container.Command, container.Args), env)
+}
+
+func (c cluster) relay(t *testing.T, version programs) procs.Config {
+	t.Helper()
+	return c.run(t, c.objects["Deployment"].Spec.Template, version)
+}
+
+func (c cluster) pruner(t *testing.T, version programs) procs.Config {
+	t.Helper()
+	return c.run(t, c.objects["CronJob"].Spec.JobTemplate.Spec.Template, version)
+}
+
+func passwordSecrets(pruner bool) map[string]map[string]string {
+	secrets := map[string]map[string]string{"outbox-relay": {"database-password": "database-password"}}
+	if pruner {
+		secrets["outbox-pruner"] = map[string]string{"database-password": "pruner-password"}
+	}
+	return secrets
+}
+
+// Each values file works with its release's chart and programs, and must give the same logins with the current ones.
+func TestHelmValuesKeepTheirLogins(t *testing.T) {
+	t.Parallel()
+	const (
+		byURL    = "database.url: 'postgres://relay@RELAY/shop?sslmode=disable'"
+		byParts  = "database.url: null, database.hostname: 127.0.0.1, database.port: PORT, database.user: relay, database.dbname: shop, database.sslmode: disable"
+		ownURL   = "postgres://pruner@PRUNER/shop?sslmode=disable"
+		inOption = "options: {database.url: '" + ownURL + "'}"
+		inEnv    = "env: [{name: OUTBOX_PRUNER_DATABASE_URL, value: '" + ownURL + "'}]"
+		envFrom  = "envFrom: [{secretRef: {name: env}}]"
+	)
+	for name, test := range map[string]struct {
+		release release.Version
+		relay   string
+		pruner  string
+		secret  string // the variable in the Secret env
+		want    string
+	}{
+		"release 1":             {release.First, byURL, inOption, "", prunerLogin},
+		"another server":        {release.Third, byParts, inOption, "", prunerLogin},
+		"URL in a variable":     {release.Third, byURL, inEnv, "", prunerLogin},
+		"variable and parts":    {release.Third, byParts, inEnv, "", prunerLogin},
+		"URL in a Secret":       {release.Third, byParts, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + ownURL, prunerLogin},
+		"password in a Secret":  {release.Third, byURL, envFrom + ", options: {database.password.file: null}", "OUTBOX_PRUNER_DATABASE_URL=" + strings.Replace(ownURL, "@", ":inline@", 1), "pruner:inline/shop"},
+		"the relay's role":      {release.Fourth, byURL, "", "", relayLogin},
+		"an unrelated variable": {release.Fourth, byURL, envFrom, "TZ=UTC", relayLogin},
+		"a role by name":        {release.Fourth, byParts, "options: {database.user: pruner}", "", prunerLogin},
+	} {
+		forReleaseAndCurrent(t, name, test.release, func(t *testing.T, source string, version programs) {
+			relayServer, prunerServer := newLoginRecorder(t), newLoginRecorder(t)
+			_, port, err := net.SplitHostPort(relayServer.address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			addresses := strings.NewReplacer("@RELAY", "@"+relayServer.address, "@PRUNER", "@"+prunerServer.address, "PORT", port)
+			secrets := passwordSecrets(test.want != relayLogin)
+			variable, value, _ := strings.Cut(addresses.Replace(test.secret), "=")
+			secrets["env"] = map[string]string{variable: value}
+			values := "relay: {bootstrap.servers: '" + newLoginRecorder(t).address + "', " + test.relay + "}\npruner: {enabled: true, " + test.pruner + "}"
+			c := installChart(t, source, addresses.Replace(values), secrets)
+			if test.release == release.Fourth {
+				prunerServer = relayServer
+			}
+			prunerServer.requireLogin(t, c.pruner(t, version), test.want)
+			relayServer.requireLogin(t, c.relay(t, version), relayLogin)
+		})
+	}
+}
+
+var loggedTable = regexp.MustCompile(`"table":"([\w.]+)"`)
+
+// Where releases 3 and 4 read a values file differently, the current chart follows the one that deletes less.
+func TestHelmValuesKeepTheirPrunedTables(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.createPrunerState(t)
+	d.Exec(t, `CREATE TABLE audit (LIKE outbox INCLUDING ALL); CREATE TABLE inbox (id uuid, processed_at timestamptz);
+		CREATE PUBLICATION outbox_relay FOR TABLE outbox, audit WITH (publish = 'insert')`)
+	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot)
+	const both, own = "public.outbox,public.audit", "database.url: 'URL', "
+	for name, test := range map[string]struct {
+		release release.Version
+		relay   string // its table.include.list
+		options string
+		want    string
+	}{
+		"a table of the relay only":         {release.Third, both, own, "public.outbox"},
+		"a regular expression":              {release.Third, `public\..*`, own, "public.outbox"},
+		"other tables than the relay's":     {release.Third, "public.audit", own, "public.outbox"},
+		"a null list":                       {release.Third, both, own + "table.include.list: null", "public.outbox"},
+		"an inbox only":                     {release.Third, both, own + "table.include.list: null, inbox.table: public.inbox", "public.inbox"},
+		"an inbox too":                      {release.Third, both, own + "inbox.table: public.inbox", "public.inbox public.outbox"},
+		"the default":                       {release.Fourth, "public.outbox", "", "public.outbox"},
+		"the relay's other table":           {release.Fourth, "public.audit", "", "public.audit"},
+		"an explicit list":                  {release.Fourth, both, "table.include.list: '" + both + "'", "public.audit public.outbox"},
+		"a conflict with one role":          {"", both, "", "public.outbox"},
+		"a conflict with a Java expression": {"", `(?!x)public\..*`, "", "public.outbox"},
+	} {
+		forReleaseAndCurrent(t, name, test.release, func(t *testing.T, source string, version programs) {
+			values := "relay: {database.url: 'URL', table.include.list: '" + test.relay + "'}\n" +
+				"pruner: {enabled: true, options: {slot.name: " + d.slot + ", " + test.options + "}}"
+			pruner := installChart(t, source, strings.ReplaceAll(values, "URL", d.DSN), passwordSecrets(true)).pruner(t, version)
+			out := rawOutput(t, pruner.Path, pruner.Env, append(pruner.Args, "-dry-run", "-confirm.timeout=1s")...)
+			var tables []string
+			for _, match := range loggedTable.FindAllStringSubmatch(out, -1) {
+				tables = append(tables, match[1])
+			}
+			if got := strings.Join(sortedSet(tables), " "); got != test.want {
+				t.Errorf("the pruner works on %q, want %q\n%s", got, test.want, out)
+			}
+		})
+	}
+}
+
+// helm upgrade --reuse-values, like a copy of values.yaml, passes all the defaults of the old chart.
+func TestChartAcceptsTheCompleteValuesOfEachRelease(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, version release.Version) {
+		source := release.Source(t, version)
+		values := strings.ReplaceAll(readFile(t, filepath.Join(source, chartPath, "values.yaml")), "enabled: false", "enabled: true")
+		before, after := installChart(t, source, values, passwordSecrets(true)), installChart(t, currentSource, values, passwordSecrets(true))
+		for kind, old := range before.objects {
+			if name := after.objects[kind].Metadata.Name; name != old.Metadata.Name && kind != "ConfigMap" {
+				t.Errorf("the %s %s is now %q", kind, old.Metadata.Name, name)
+			}
+		}
+	})
+}
