@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -56,6 +56,11 @@ func (t *Table) Check(ctx context.Context, conn *pgx.Conn, c *Cursor, verified H
 	return reset, nil
 }
 
+// Fits reports that Check would return nil without a query.
+func (o *Observation) Fits(c *Cursor, verified Horizon) bool {
+	return o.sharedPosition(c, verified) == 0 && o.topRow(c, verified) == sameRow && o.Last >= max(c.Done, o.Highest)
+}
+
 // sharedReset describes a position with several rows. It returns nil for position 0.
 func (t *Table) sharedReset(position int64) *Reset {
 	if position == 0 {
@@ -80,25 +85,42 @@ func (o *Observation) sharedPosition(c *Cursor, verified Horizon) int64 {
 	return 0
 }
 
-// replaced reports whether the highest observed row took the place of a delivered one. A new
+// verdict is what the content of a row says about it.
+type verdict int
+
+const (
+	sameRow verdict = iota
+	otherRow
+	undecided
+)
+
+// topRow says whether the highest observed row took the place of a delivered one. A new
 // transaction id alone does not prove it, because an UPDATE or a table rewrite assigns one too.
-func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verified Horizon, o *Observation) (bool, error) {
+func (o *Observation) topRow(c *Cursor, verified Horizon) verdict {
 	if len(o.Rows) == 0 {
-		return false, nil
+		return sameRow
 	}
 	top := o.Rows[0]
 	written := func(r ObservedRow) bool { return c.Covers(r.Position) && o.writtenSince(r.XID, verified) }
 	anchorGone := c.Anchor != nil && !o.HasAnchor()
 	switch {
 	case anchorGone && (top.Position == c.Anchor.Position || slices.ContainsFunc(o.Rows, written)):
-		return true, nil
+		return otherRow
 	case anchorGone && (verified.Next == 0 || o.widen(top.XID) < verified.Oldest):
-		return false, nil
+		return sameRow
 	case anchorGone: // the row may be that of a subtransaction that was open at the horizon
 	case !written(top) || c.Anchor != nil && c.Anchor.Unique:
-		return false, nil
+		return sameRow
 	}
-	// The content cannot tell. RESTART rewrites the sequence; so does widening it, but then a column changes too.
+	return undecided
+}
+
+// replaced is topRow, and asks the catalog if the content cannot tell.
+func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verified Horizon, o *Observation) (bool, error) {
+	if found := o.topRow(c, verified); found != undecided {
+		return found == otherRow, nil
+	}
+	// RESTART rewrites the sequence; so does widening it, but then a column changes too.
 	var restarted bool
 	err := conn.QueryRow(ctx, t.SQL(`SELECT relfilenode <> oid AND $recent
 			AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = $table_oid AND $recent)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -160,7 +160,7 @@ func (t *Table) Unused(ctx context.Context, conn *pgx.Conn, in Range) (unused Ra
 func (t *Table) Activity(ctx context.Context, conn *pgx.Conn) (a Activity, err error) {
 	sql := `SELECT sum(pg_stat_get_tuples_inserted(oid))::int8, sum(pg_stat_get_tuples_deleted(oid))::int8,
 			coalesce(sum(pg_relation_filenode(oid)::int8), 0)::int8
-		FROM ` + outboxtable.MembersSQL("ARRAY[$1::oid]") + ` part(root, oid)`
+		FROM ` + dbstate.MembersSQL("ARRAY[$1::oid]") + ` part(root, oid)`
 	err = conn.QueryRow(ctx, sql, pgsession.Mode(conn, sql), t.Origin.Table).Scan(&a.Inserted, &a.Deleted, &a.Storage)
 	if err != nil {
 		return a, fmt.Errorf("read the statistics of %s: %w", t.Name, err)

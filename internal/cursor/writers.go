@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -33,7 +33,7 @@ var writersSQL = `SELECT virtualtransaction || array_agg(transactionid::text) FI
 	HAVING bool_or(locktype = 'relation' AND granted
 			AND mode IN ('RowExclusiveLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
 			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())
-			AND relation IN (SELECT member FROM ` + outboxtable.MembersSQL("(SELECT $1::oid[])") + ` m
+			AND relation IN (SELECT member FROM ` + dbstate.MembersSQL("(SELECT $1::oid[])") + ` m
 				UNION SELECT seqrelid FROM pg_catalog.pg_depend JOIN pg_catalog.pg_sequence ON seqrelid = objid
 					WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = ANY ((SELECT $1::oid[])::oid[])))
 		AND bool_or(pid IS NOT NULL

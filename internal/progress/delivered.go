@@ -3,7 +3,7 @@ package progress
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -56,7 +56,7 @@ func (s Store) contains(setSQL string) string {
 	}
 	// A table that has become a partition may still have a progress row. Its root comes last, and wins.
 	root := `coalesce(((SELECT jsonb_object_agg(member, root ORDER BY EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = root) DESC) FROM ` +
-		outboxtable.MembersSQL("ARRAY(SELECT outbox FROM "+s.rowsSQL()+" p)") + ` m) ->> tableoid::text)::oid, tableoid)`
+		dbstate.MembersSQL("ARRAY(SELECT outbox FROM "+s.rowsSQL()+" p)") + ` m) ->> tableoid::text)::oid, tableoid)`
 	return fmt.Sprintf(`(%s <@ (SELECT coalesce(range_agg(numrange(%s, %s, '[]')), '{}') FROM %s p, unnest(%s) r))`,
 		key(root, replication.Quote(s.Position)),
 		key("p.outbox", lowestSQL), key("p.outbox", highestSQL), s.rowsSQL(), setSQL)

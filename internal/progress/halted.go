@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
@@ -41,12 +42,15 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 			continue
 		}
 		// One transaction per table bounds the locks.
-		err := query.Pinned(ctx, conn, func(ctx context.Context) error {
+		err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error {
 			t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
 			if err != nil {
 				return err
 			}
 			if row.Halted == "" {
+				if err := s.Resume(ctx, conn, &row); err != nil {
+					return err
+				}
 				_, reset, err := row.Check(ctx, conn, t)
 				if err != nil || reset == nil || !reset.Mixed {
 					return err
@@ -56,7 +60,7 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 			repairs = append(repairs, s.ReusedPositions(t, &row, row.Halted))
 			return nil
 		})
-		if err != nil {
+		if err != nil && !pgsession.IsLockTimeout(err) { // a relay would poll the other tables
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -99,30 +99,25 @@ func (s Store) loadRows(ctx context.Context, conn *pgx.Conn, load func(context.C
 	wanted := slices.Sorted(slices.Values(tables))
 	found := make(map[uint32]*Row, len(tables))
 	for _, r := range rows {
-		switch {
-		case r.Halted != "":
+		if r.Halted != "" {
 			return nil, query.Changed(errors.New(r.Halted))
-		case r.Mode != rows[0].Mode:
-			return nil, s.MixedModes()
 		}
 		if _, isWanted := slices.BinarySearch(wanted, r.OID); isWanted {
 			found[r.OID] = &r
 		}
 	}
-	if len(found) == 0 || len(found) != len(tables) {
-		return nil, ErrLeaseLost
+	if err := s.CheckMode(rows, mode); err != nil {
+		return nil, err
 	}
-	if rows[0].Mode != string(mode) {
-		return nil, ErrModeChanged
+	if len(found) == 0 || len(found) != len(tables) {
+		return nil, query.Changed(errors.New("an outbox table or its progress row was removed while the lease was acquired"))
+	}
+	for _, r := range found {
+		if r.Mode != string(mode) { // it was added after Tidy
+			return nil, ErrModeChanged
+		}
 	}
 	return found, nil
-}
-
-// MixedModes is the error for progress rows that disagree about the mode.
-func (s Store) MixedModes() error {
-	return Misconfigured(repair.SQL(
-		fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first is safe, but may send duplicates", s.Relay, s.Table),
-		s.fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(s.Relay)))
 }
 
 // Leader returns the other relay that holds the lease, and for how long. held is false if none does.
@@ -135,4 +130,18 @@ func (s Store) Leader(ctx context.Context, conn *pgx.Conn) (owner string, left t
 		return "", 0, false, query.Classify(fmt.Errorf("look up the lease: %w", err))
 	}
 	return owner, left, err == nil, nil
+}
+
+// Blockers returns the backends that lock the relay's rows, such as that of a leader whose host has vanished.
+// It must not run in a transaction.
+func (s Store) Blockers(ctx context.Context, conn *pgx.Conn) pgsession.Blockers {
+	return pgsession.RowBlockers(ctx, conn, s.Table.SQL(), "name IN ($1, $2)", s.Relay, SlotRowName(s.Relay))
+}
+
+// Explain adds Blockers to a lock timeout.
+func (s Store) Explain(ctx context.Context, conn *pgx.Conn, err error) error {
+	if !pgsession.IsLockTimeout(err) {
+		return err
+	}
+	return s.Blockers(ctx, conn).Explain(err)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 )
 
@@ -35,7 +35,7 @@ var overviewSQL = `SELECT p.outbox, p.mode, coalesce(p.owner, ''), coalesce(p.do
 			ARRAY(SELECT xmin FROM pg_catalog.pg_index WHERE indrelid = c.oid ORDER BY indexrelid)),
 		coalesce(CASE WHEN c.relhassubclass THEN (
 			SELECT sum((SELECT ` + writesSQL + ` FROM pg_catalog.pg_class c WHERE c.oid = member))::int8
-			FROM ` + outboxtable.MembersSQL("ARRAY[p.outbox]") + ` m)
+			FROM ` + dbstate.MembersSQL("ARRAY[p.outbox]") + ` m)
 		ELSE ` + writesSQL + ` END, 0)
 	FROM %s p LEFT JOIN pg_catalog.pg_class c ON c.oid = p.outbox ORDER BY p.outbox`
 

@@ -25,7 +25,7 @@ type NewRow struct {
 }
 
 // All tables of a relay share one mode, and a relay with a slot drains it before it polls.
-// A switch that this statement races with is made up for by Store.AlignModes.
+// A switch that this statement races with is made up for by Store.Tidy.
 const currentModeSQL = `coalesce(
         (SELECT mode FROM $progress LEFT JOIN pg_class c ON c.oid = outbox WHERE name = $name
             ORDER BY c.oid IS NULL, version = 0, mode DESC LIMIT 1),

@@ -25,12 +25,17 @@ type Store struct {
 
 	// Only a relay that writes its rows needs these.
 	Owner   string
-	Recover bool // slot.recover
+	Recover bool   // slot.recover
+	Key     string // the column of the record's key, if it is known
 }
 
 // StoreOf returns the store of a relay.
 func StoreOf(c *Config) Store {
-	return Store{Table: c.Progress, Relay: c.Name, Position: c.Position, Owner: c.Owner, Recover: c.Recover}
+	s := Store{Table: c.Progress, Relay: c.Name, Position: c.Position, Owner: c.Owner, Recover: c.Recover}
+	if len(c.EventColumns) > 1 {
+		s.Key = c.EventColumns[1]
+	}
+	return s
 }
 
 // fill puts the table's name into a statement.
@@ -80,6 +85,8 @@ type State struct {
 	Head     cursor.Head     `json:"head,omitzero"`
 	Activity cursor.Activity `json:"activity"`
 	Backlog  []Sighting      `json:"backlog,omitempty"`
+	// Unchecked is a recovery that started while the table was locked. Polling must call Store.Resume before it reads.
+	Unchecked *Recovery `json:"unchecked,omitempty"`
 	// Snapshotted reports that the rows that predate the setup were sent.
 	Snapshotted bool `json:"snapshotted,omitempty"`
 	// Publications changes with the publications that may include the table. A checkpoint sets it.

@@ -47,7 +47,7 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 	}
 	// One row with progress is enough: the others belong to tables that were added later.
 	err = pgsession.Tx{LockTimeout: 5 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
-		return conn.QueryRow(ctx, `SELECT coalesce(max(mode) FILTER (WHERE name = $1 AND NOT `+droppedSQL+`), max(mode) FILTER (WHERE name = $1), ''),
+		return conn.QueryRow(ctx, `SELECT coalesce((array_agg(mode ORDER BY `+droppedSQL+`, version = 0, mode DESC) FILTER (WHERE name = $1))[1], ''),
 				coalesce(bool_and(`+fresh+`) FILTER (WHERE name = $1), false), coalesce(bool_or(`+recovery+`), false), count(*) > 0
 			FROM `+s.Table.SQL()+` WHERE name IN ($1, $2)`, s.Relay, SlotRowName(s.Relay)).
 			Scan(&sum.Mode, &sum.Fresh, &sum.RecoverySetUp, &sum.SlotRecorded)
@@ -70,8 +70,10 @@ func ModeOf(ctx context.Context, cfg Config) (Mode, error) {
 }
 
 // Polled returns the tables that are polled, and whether rows of any of them have bypassed the stream.
+// That is false while the slot may still be needed, because the recovery of some table is unchecked.
 func (s Store) Polled(ctx context.Context, conn *pgx.Conn) (tables []uint32, bypassed bool, _ error) {
-	err := conn.QueryRow(ctx, s.fill(`SELECT array_agg(outbox::oid), coalesce(bool_or(state -> 'bypassed' = 'true'), false)
+	err := conn.QueryRow(ctx, s.fill(`SELECT array_agg(outbox::oid),
+			coalesce(bool_or(state -> 'bypassed' = 'true'), false) AND bool_and(state -> 'unchecked' IS NULL) IS true
 		FROM $progress WHERE name = $1 AND mode = 'polling'`), s.Relay).Scan(&tables, &bypassed)
 	if err != nil {
 		return nil, false, fmt.Errorf("look up the polled tables: %w", err)

@@ -2,11 +2,14 @@ package progress
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -17,8 +20,32 @@ func (row *Row) HasCheckpoint() bool { return !row.Fresh && row.Start != nil }
 const toPollingSQL = `UPDATE $progress SET mode = 'polling', filter_until = NULL, slot_seen = NULL, doubt = NULL, ` +
 	`owner = NULL, lease_until = '-infinity', version = version + 1 WHERE mode = 'replication' AND name = `
 
-// ToPolling hands a streamed row to polling. It returns ErrModeChanged if the row has changed since it was loaded.
-func (s Store) ToPolling(ctx context.Context, conn *pgx.Conn, row *Row) error {
+// lockTimeout bounds the wait for a progress row, so that the log can name the backend that locks it.
+const lockTimeout = 2 * time.Second
+
+// ToPolling starts a recovery: it hands the streamed rows to polling, all or none. It returns ErrModeChanged
+// if a row has changed since it was loaded, and an error of class Human if a table may lack events.
+// suspected says which tables may have rows that bypassed the stream.
+func (s Store) ToPolling(ctx context.Context, conn *pgx.Conn, rows []Row, cause RecoveryCause, suspected func(*Row) bool) error {
+	err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error {
+		if err := s.Tidy(ctx, conn, nil); err != nil {
+			return err
+		}
+		for _, row := range rows {
+			if err := s.rowToPolling(ctx, conn, &row, Recovery{cause, suspected(&row), rolledBack(&row)}); err != nil {
+				return err
+			}
+		}
+		if _, err := conn.Exec(ctx, s.fill(toPollingSQL)+`$1 AND `+droppedSQL, s.Relay); err != nil {
+			return fmt.Errorf("switch to polling: %w", err)
+		}
+		return nil
+	})
+	return s.Explain(ctx, conn, err)
+}
+
+func (s Store) rowToPolling(ctx context.Context, conn *pgx.Conn, row *Row, r Recovery) error {
+	// The update comes first, so that an outdated row is never the ground for a refusal.
 	tag, err := conn.Exec(ctx, s.fill(toPollingSQL)+`$1 AND outbox = $2::oid AND version = $3`, s.Relay, row.OID, row.Version)
 	if err != nil {
 		return fmt.Errorf("switch to polling: %w", err)
@@ -26,29 +53,39 @@ func (s Store) ToPolling(ctx context.Context, conn *pgx.Conn, row *Row) error {
 	if tag.RowsAffected() == 0 {
 		return ErrModeChanged
 	}
-	return nil
-}
-
-// DroppedToPolling is ToPolling for the rows of dropped tables.
-func (s Store) DroppedToPolling(ctx context.Context, conn *pgx.Conn) error {
-	if _, err := conn.Exec(ctx, s.fill(toPollingSQL)+`$1 AND `+droppedSQL, s.Relay); err != nil {
+	var bypassed bool
+	locked, err := query.UnlessLocked(ctx, conn, func() (err error) {
+		bypassed, err = s.prepare(ctx, conn, row, r)
+		return err
+	})
+	if err != nil || !locked && !bypassed {
+		return err
+	}
+	change := []byte(`{"bypassed": true}`)
+	if locked { // the other tables must not wait for it
+		if change, err = json.Marshal(map[string]Recovery{"unchecked": r}); err != nil {
+			return err
+		}
+	}
+	_, err = conn.Exec(ctx, s.fill(`UPDATE $progress SET done = $3, state = coalesce(state, '{}') || $4::text::jsonb
+		WHERE name = $1 AND outbox = $2::oid`), s.Relay, row.OID, row.Done, string(change))
+	if err != nil {
 		return fmt.Errorf("switch to polling: %w", err)
 	}
 	return nil
 }
 
-// ToPollingSQL returns the statement with which an operator starts a recovery that may be incomplete.
-func (s Store) ToPollingSQL() string { return s.fill(toPollingSQL) + replication.Literal(s.Relay) }
-
-// Bypassed rewinds a row to done, and records that the stream may have sent the successors of a row that it lacked.
-func (s Store) Bypassed(ctx context.Context, conn *pgx.Conn, oid uint32, done int64) error {
-	_, err := conn.Exec(ctx, s.fill(`UPDATE $progress SET done = $3, state = coalesce(state, '{}') || '{"bypassed": true}'
-		WHERE name = $1 AND outbox = $2::oid`), s.Relay, oid, done)
-	return err
+// acceptUncheckedSQL is acceptAllSQL for a row that is already polled.
+func (s Store) acceptUncheckedSQL(row *Row) string {
+	return fmt.Sprintf("UPDATE %s SET state = state - 'unchecked', version = version + 1 WHERE name = %s AND outbox = %d",
+		s.Table.SQL(), replication.Literal(s.Relay), row.OID)
 }
 
-// ClearDoubtSQL returns the statement with which an operator removes Row.Doubt.
-func (s Store) ClearDoubtSQL() string {
+// acceptAllSQL returns the statement with which an operator starts a recovery that may be incomplete.
+func (s Store) acceptAllSQL() string { return s.fill(toPollingSQL) + replication.Literal(s.Relay) }
+
+// clearDoubtSQL returns the statement with which an operator removes Row.Doubt.
+func (s Store) clearDoubtSQL() string {
 	return s.fill(`UPDATE $progress SET doubt = NULL WHERE name = `) + replication.Literal(s.Relay)
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
@@ -34,7 +35,7 @@ func plansOf(conn *pgconn.PgConn) *plans {
 }
 
 // prepare returns the name of each statement, or "" for one that is not worth preparing.
-func (p *plans) prepare(ctx context.Context, statements []Statement) ([]string, error) {
+func (p *plans) prepare(ctx context.Context, conn *pgx.Conn, statements []Statement) ([]string, error) {
 	names := make([]string, len(statements))
 	if len(p.names) >= pgsession.MaxPrepared && time.Since(p.clearedAt) >= keepFor {
 		if err := p.clear(ctx); err != nil {
@@ -42,7 +43,7 @@ func (p *plans) prepare(ctx context.Context, statements []Statement) ([]string, 
 		}
 	}
 	for i, s := range statements {
-		if names[i] = p.names[s.SQL]; names[i] != "" || s.Unprepared || len(p.names) >= pgsession.MaxPrepared {
+		if names[i] = p.names[s.SQL]; names[i] != "" || len(p.names) >= pgsession.MaxPrepared {
 			continue
 		}
 		if !pgsession.Frequent(p.conn, s.SQL) {
@@ -50,7 +51,12 @@ func (p *plans) prepare(ctx context.Context, statements []Statement) ([]string, 
 		}
 		p.serial++
 		names[i] = "outbox_relay_" + strconv.Itoa(p.serial)
-		if _, err := p.conn.Prepare(ctx, names[i], s.SQL, nil); err != nil {
+		// Preparing locks the statement's tables.
+		err := pgsession.Tx{LockTimeout: tableLockTimeout}.Run(ctx, conn, func(ctx context.Context) error {
+			_, err := p.conn.Prepare(ctx, names[i], s.SQL, nil)
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
 		p.names[s.SQL] = names[i]

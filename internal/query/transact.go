@@ -27,9 +27,9 @@ var (
 	settings = pgsession.Settings{
 		"synchronous_commit": "on", "row_security": "off", "jit": "off", "enable_bitmapscan": "off", "enable_seqscan": "off",
 	}
-	pinSQL = pgsession.Tx{Settings: settings}.PinSQL(false)
+	pinSQL = pgsession.Tx{Settings: settings, LockTimeout: tableLockTimeout}.PinSQL(false)
 	// The planner overrates a generic plan with a parameter in LIMIT, and would plan each read again.
-	pinPreparedSQL = pgsession.Tx{Settings: settings}.PinSQL(true) + `, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)`
+	pinPreparedSQL = pgsession.Tx{Settings: settings, LockTimeout: tableLockTimeout}.PinSQL(true) + `, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)`
 )
 
 // Timeout bounds each query to a server that may be gone.
@@ -42,12 +42,10 @@ type Statement struct {
 	SQL    string
 	Params [][]byte
 	Row    func(values [][]byte) error // nil ignores the result; values are valid only during the call
-	// Unprepared is for a statement under a lock_timeout. Preparing happens before the transaction, and would wait without one.
-	Unprepared bool
 }
 
-// Transact runs statements in one pinned transaction and one round trip. After an error,
-// which may be that of the commit, none of their results may be used.
+// Transact runs statements in one pinned transaction and one round trip. Like OnTable, it hardly waits for
+// a lock. After an error, which may be that of the commit, none of their results may be used.
 func Transact(ctx context.Context, conn *pgx.Conn, statements ...Statement) error {
 	if err := pgsession.PinIfDirect(ctx, conn.PgConn()); err != nil {
 		return err
@@ -58,7 +56,7 @@ func Transact(ctx context.Context, conn *pgx.Conn, statements ...Statement) erro
 	}
 	all := slices.Concat([]Statement{{SQL: beginSQL}, {SQL: pin}}, statements, []Statement{{SQL: "COMMIT"}})
 	plans := plansOf(conn.PgConn())
-	names, err := plans.prepare(ctx, all)
+	names, err := plans.prepare(ctx, conn, all)
 	if err != nil {
 		return err
 	}
@@ -105,18 +103,40 @@ func execute(ctx context.Context, conn *pgx.Conn, all []Statement, names []strin
 
 // Pinned runs do in a pinned transaction with a timeout. It commits unless do fails.
 func Pinned(ctx context.Context, conn *pgx.Conn, do func(context.Context) error) error {
+	return Within(ctx, conn, 0, do)
+}
+
+// Within is Pinned with a bound on each wait for a lock.
+func Within(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
 	ctx, cancel := Bound(ctx)
 	defer cancel()
-	return Classify(pgsession.Tx{Timeout: Timeout, Settings: settings}.Run(ctx, conn, do))
+	return Classify(pgsession.Tx{Timeout: Timeout, LockTimeout: lockTimeout, Settings: settings}.Run(ctx, conn, do))
+}
+
+// commitTimeout is how long AwaitingCommit waits for a synchronous standby.
+const commitTimeout = 10 * time.Minute
+
+// AwaitingCommit is Within for a caller that loses nothing while the commit waits for a synchronous
+// standby, and that notices a dead server by other means. Only do is subject to Timeout.
+func AwaitingCommit(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
+	ctx, cancel := bound(ctx, commitTimeout)
+	defer cancel()
+	tx := pgsession.Tx{Timeout: commitTimeout, LockTimeout: lockTimeout, Settings: settings}
+	return Classify(tx.Run(ctx, conn, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, Timeout)
+		defer cancel()
+		return do(ctx)
+	}))
 }
 
 func Integer(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
-// Bound bounds a question to the server. One that is under way when ctx is done gets a
-// moment to be answered: broken off, it would cost the connection, over which the progress
-// is still to be noted.
-func Bound(ctx context.Context) (context.Context, context.CancelFunc) {
-	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
+// Bound applies Timeout to a query. One that is in flight when ctx is done gets a second to finish,
+// because canceling it would close the connection over which the progress must still be stored.
+func Bound(ctx context.Context) (context.Context, context.CancelFunc) { return bound(ctx, Timeout) }
+
+func bound(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	unhook := context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
 	return bounded, func() {
 		unhook()

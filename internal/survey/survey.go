@@ -93,8 +93,8 @@ func AllReady(ctx context.Context, conn *pgx.Conn, c *progress.Config) ([]*Table
 
 // storedTables is what the progress table says besides the progress of the outbox tables.
 type storedTables struct {
-	orphans []*Table // exist, but are not outbox tables
-	dropped bool     // some table no longer exists
+	orphans []progress.Listing // exist, but are not outbox tables
+	dropped bool               // some table no longer exists
 }
 
 // addProgress completes the tables with their progress rows.
@@ -111,7 +111,7 @@ func addProgress(ctx context.Context, conn *pgx.Conn, c *progress.Config, tables
 		case row.Dropped:
 			stored.dropped = true
 		default:
-			stored.orphans = append(stored.orphans, &Table{OID: row.OID, Name: row.Name})
+			stored.orphans = append(stored.orphans, row)
 		}
 	}
 	return stored, err

@@ -88,14 +88,13 @@ func (s *Source) sampleBacklog(ctx context.Context) error {
 	ctx, cancel := query.Bound(ctx)
 	defer cancel()
 	for _, o := range s.outboxes {
-		if o.idle() || time.Since(o.ages.sampledAt) < sightingEvery {
+		if !o.available() || o.idle() || time.Since(o.ages.sampledAt) < sightingEvery {
 			continue
 		}
 		highest := o.read.Done
-		err := query.Transact(ctx, s.conn, query.Statement{SQL: `SET LOCAL lock_timeout = '50ms'`}, query.Statement{
-			SQL:        o.numbered.SQL(`SELECT $position FROM $outbox WHERE $position > $1::int8 ORDER BY 1 DESC LIMIT 1`),
-			Params:     [][]byte{query.Integer(highest)},
-			Unprepared: true,
+		err := query.Transact(ctx, s.conn, query.Statement{
+			SQL:    o.numbered.SQL(`SELECT $position FROM $outbox WHERE $position > $1::int8 ORDER BY 1 DESC LIMIT 1`),
+			Params: [][]byte{query.Integer(highest)},
 			Row: func(values [][]byte) (err error) {
 				highest, err = cursor.Parse(schema.Datum{Bytes: values[0]})
 				return err

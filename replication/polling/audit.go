@@ -43,11 +43,11 @@ func (s *Source) auditDue(ctx context.Context, h replication.Handler) error {
 	for range all {
 		a.next = (a.next + 1) % len(all)
 		o := all[a.next]
-		if !o.auditDue || o.dropped || o.changes.unreadableFor() > 0 || started.Sub(o.auditedAt) < every {
+		if !o.auditDue || !o.available() || o.changes.unreadableFor() > 0 || started.Sub(o.auditedAt) < every {
 			continue
 		}
 		o.auditDue, o.auditedAt = false, started
-		if err := s.unlessDropped(ctx, o, s.audit(ctx, o, h)); err != nil || time.Since(started) >= budget {
+		if err := s.isolate(ctx, o, s.audit(ctx, o, h)); err != nil || time.Since(started) >= budget {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	}
 	var activity cursor.Activity
 	var seen *cursor.Observation
-	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		if activity, err = o.numbered.Activity(ctx, s.conn); err == nil {
 			seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow)
 		}
@@ -103,11 +103,9 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *cursor.Observati
 		}
 		return false, o.announce(h)
 	}
-	bounded, cancel := query.Bound(ctx)
-	defer cancel()
-	reset, err := o.numbered.Check(bounded, s.conn, &o.read, o.verified, seen)
+	reset, err := s.findReset(ctx, o, seen)
 	if err != nil {
-		return false, query.Classify(err)
+		return false, err
 	}
 	if reset != nil && reset.Mixed {
 		if reset, seen, err = s.awaitCleanup(ctx, o, reset); err != nil {
@@ -121,6 +119,17 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *cursor.Observati
 	o.ages.sample(max(seen.Highest, o.read.Done), &o.acked, time.Now())
 	err = s.notePruned(o, seen, h)
 	return err == nil, err
+}
+
+func (s *Source) findReset(ctx context.Context, o *outbox, seen *cursor.Observation) (reset *cursor.Reset, err error) {
+	if seen.Fits(&o.read, o.verified) {
+		return nil, nil
+	}
+	err = query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+		reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
+		return err
+	})
+	return reset, err
 }
 
 // notePruned starts to watch the positions whose rows were deleted after their delivery.

@@ -21,15 +21,15 @@ const (
 )
 
 // RecoveryCause says why a recovery started.
-type RecoveryCause = checkpoint.RecoveryCause
+type RecoveryCause = progress.RecoveryCause
 
 // The causes of a recovery.
 const (
-	SlotMissing     = checkpoint.SlotMissing
-	SlotLost        = checkpoint.SlotLost
-	SlotAhead       = checkpoint.SlotAhead
-	SlotRecreated   = checkpoint.SlotRecreated
-	RowsNotStreamed = checkpoint.RowsNotStreamed
+	SlotMissing     = progress.SlotMissing
+	SlotLost        = progress.SlotLost
+	SlotAhead       = progress.SlotAhead
+	SlotRecreated   = progress.SlotRecreated
+	RowsNotStreamed = progress.RowsNotStreamed
 )
 
 // RecoveryStarted is the error that ends a streaming session after the switch to polling.

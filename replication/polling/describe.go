@@ -54,7 +54,7 @@ func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[u
 	var altered []*outbox
 	for _, o := range outboxes {
 		switch t := now[o.OID]; {
-		case t == nil || t.Name != replication.Name{Schema: o.Schema, Table: o.Name}:
+		case t == nil || t.Name != o.Name:
 			return query.Changed(fmt.Errorf("%s was renamed, replaced by another table or lost its position column", o))
 		case o.numbered != nil && t.Definition != o.numbered.Definition:
 			altered = append(altered, o)

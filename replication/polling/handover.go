@@ -10,7 +10,9 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // handover is the state of a switch from polling to replication.
@@ -35,12 +37,12 @@ func (s *Source) CaughtUp() <-chan struct{} { return s.handover.caughtUp }
 // every row that the slot lacks, and Finish then switches the mode. It is safe for concurrent use.
 func (s *Source) HandOver() { s.handover.requested.Store(true) }
 
-// drained notes that every visible row has been read, up to a step of the journal.
-func (h *handover) drained(step uint64) {
+// drained notes that every visible row has been read, up to a step of the journal, in all tables or in those that are not locked.
+func (h *handover) drained(step uint64, all bool) {
 	if h.backlogEnd == 0 {
 		h.backlogEnd = step
 	}
-	h.complete = h.final
+	h.complete = h.final && all
 }
 
 // restart repeats the wait for writers, because a table has joined.
@@ -79,6 +81,23 @@ func (s *Source) prepareHandover(ctx context.Context) (err error) {
 	return nil
 }
 
+// switchOrRelease stores the progress even if a change to some table calls the switch off.
+func (s *Source) switchOrRelease(ctx context.Context) error {
+	before := make([]progress.StoredRow, len(s.outboxes))
+	for i, o := range s.outboxes {
+		before[i] = o.stored
+	}
+	err := query.Pinned(ctx, s.conn, s.switchToReplication)
+	if err == nil || replication.Reason(err) != query.ReasonChanged {
+		return err
+	}
+	for i, o := range s.outboxes {
+		o.stored = before[i]
+	}
+	s.handover.complete = false
+	return errors.Join(err, query.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) }))
+}
+
 // switchToReplication must run in a transaction. The stream will drop the positions that were
 // polled, up to this moment, so the numbering must not have changed since the last read.
 func (s *Source) switchToReplication(ctx context.Context) error {
@@ -92,16 +111,14 @@ func (s *Source) switchToReplication(ctx context.Context) error {
 	if s.hasUnpolled(entries) {
 		return query.Changed(errors.New("an outbox table was added during the switch to replication"))
 	}
-	if _, err := s.conn.Exec(ctx, "SAVEPOINT released"); err != nil {
-		return fmt.Errorf("switch to replication: %w", err)
-	}
 	for _, o := range s.outboxes {
-		if err := s.checkNumbering(ctx, o); err != nil {
+		// This also frees the table's locks. Those of all tables could overflow PostgreSQL's lock table.
+		locked, err := query.UnlessLocked(ctx, s.conn, func() error { return s.checkNumbering(ctx, o) })
+		if err != nil {
 			return err
 		}
-		// This frees the table's locks. Those of all tables could overflow PostgreSQL's lock table.
-		if _, err := s.conn.Exec(ctx, "ROLLBACK TO released"); err != nil {
-			return fmt.Errorf("switch to replication: %w", err)
+		if locked {
+			return query.Changed(fmt.Errorf("%s was locked during the switch to replication", o))
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *cursor.Observ
 		return err
 	}
 	var reset *cursor.Reset
-	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, w.current, o.read.Done)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
@@ -27,7 +28,7 @@ func (s *Source) lead(ctx context.Context) (*survey.Result, map[uint32]*progress
 			continue
 		}
 		requested := time.Now()
-		rows, err := s.store.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(found.Ready))
+		rows, err := s.take(ctx, found.Ready)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -40,6 +41,23 @@ func (s *Source) lead(ctx context.Context) (*survey.Result, map[uint32]*progress
 			return nil, nil, err
 		}
 	}
+}
+
+// take acquires the progress rows of tables. It returns none if another relay holds or locks them.
+func (s *Source) take(ctx context.Context, tables []*survey.Table) (map[uint32]*progress.Row, error) {
+	if err := s.tidy(ctx); err != nil {
+		return nil, err
+	}
+	return s.store.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(tables))
+}
+
+// tidy does not wait for a lock: what it cannot do now, the next call does.
+func (s *Source) tidy(ctx context.Context) error {
+	err := query.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Tidy(ctx, s.conn, s.tables()) })
+	if pgsession.IsLockTimeout(err) {
+		return nil
+	}
+	return err
 }
 
 func (s *Source) reportTakeover(rows map[uint32]*progress.Row) {
@@ -58,12 +76,27 @@ func (s *Source) standBy(ctx context.Context) error {
 		if err != nil || !held && !first {
 			return err
 		}
+		if !held {
+			owner = s.blocker(ctx)
+		}
 		s.report.WaitingForLease(owner, left)
 		// With jitter, so that standby relays do not query in step.
 		if err := query.Wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
 			return err
 		}
 	}
+}
+
+// blocker names the backends that keep a free lease from being acquired.
+func (s *Source) blocker(ctx context.Context) string {
+	blockers := s.store.Blockers(ctx, s.conn)
+	if len(blockers) == 0 {
+		return ""
+	}
+	if s.blockedLog.Allow(time.Now()) {
+		s.cfg.Log.Warn().Stringer("blocked_by", blockers).Msg("cannot acquire the lease, because a transaction locks the progress row")
+	}
+	return blockers.String()
 }
 
 // write stores the acknowledged progress of tables, and renews the lease on their rows.

@@ -1,6 +1,7 @@
 package polling
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -26,6 +27,9 @@ type outbox struct {
 	wanted      bool
 	queries     queries
 	dropped     bool
+	lock        atomic.Pointer[tableLock]
+	// unresumed is the row as it was acquired, until it has been checked against the table.
+	unresumed *progress.Row
 
 	read     cursor.Cursor
 	acked    cursor.Cursor
@@ -60,6 +64,7 @@ func (o *outbox) state() progress.State {
 	return progress.State{
 		Durable:     o.durable,
 		Origin:      o.numbered.Origin,
+		Table:       o.numbered.Name.String(),
 		Verified:    o.verified,
 		Head:        o.head.current,
 		Activity:    o.vanished.baseline,
@@ -70,6 +75,9 @@ func (o *outbox) state() progress.State {
 
 // record is the acknowledged progress, to be stored with a lease.
 func (o *outbox) record(lease time.Duration) progress.Record {
+	if row := o.unresumed; row != nil {
+		return progress.Record{Cursor: &row.Cursor, State: row.State, Lease: lease}
+	}
 	return progress.Record{Cursor: &o.acked, State: o.state(), Begun: o.begun, Lease: lease}
 }
 

@@ -24,17 +24,11 @@ const (
 // poll reads once from each table that may have rows.
 func (s *Source) poll(ctx, stop context.Context, h replication.Handler) (all outcome, err error) {
 	for _, o := range s.outboxes {
-		if o.dropped {
+		if o.dropped || o.locked() {
 			continue
 		}
-		if err := o.announce(h); err != nil {
-			return all, err
-		}
-		if err := s.older(ctx, stop, o, h); err != nil {
-			return all, err
-		}
-		one, err := s.visit(ctx, o, h)
-		if err = s.unlessDropped(ctx, o, err); err != nil {
+		one, err := s.visit(ctx, stop, o, h)
+		if err = s.isolate(ctx, o, err); err != nil {
 			return all, err
 		}
 		all = max(all, one)
@@ -50,9 +44,15 @@ func (s *Source) poll(ctx, stop context.Context, h replication.Handler) (all out
 }
 
 // visit reads a table's late rows, and then its new ones unless it is idle.
-func (s *Source) visit(ctx context.Context, o *outbox, h replication.Handler) (outcome, error) {
-	if !o.wanted {
-		return noRows, nil
+func (s *Source) visit(ctx, stop context.Context, o *outbox, h replication.Handler) (outcome, error) {
+	if err := s.resume(ctx, o); err != nil {
+		return noRows, err
+	}
+	if err := o.announce(h); err != nil {
+		return noRows, err
+	}
+	if err := s.older(ctx, stop, o, h); err != nil || !o.wanted {
+		return noRows, err
 	}
 	late, err := s.sweepSkipped(ctx, o, h)
 	if err != nil || late == moreRows {

@@ -79,8 +79,7 @@ func (o *outbox) peek(ctx context.Context, conn *pgx.Conn, in scope) (found bool
 	if len(in.ranges) > 0 {
 		err = query.Transact(ctx, conn, peek)
 	} else { // an idle table's query, from which nothing is concluded
-		result := conn.PgConn().ExecParams(ctx, peek.SQL, peek.Params, nil, nil, nil).Read()
-		found, err = len(result.Rows) > 0, result.Err
+		err = query.Glance(ctx, conn, peek)
 	}
 	if err != nil {
 		return false, query.Classify(replication.Reading(o.rel, err))
@@ -121,6 +120,7 @@ func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.H
 	err = query.Transact(bounded, s.conn, read, observe, save)
 	disable()
 	if err != nil {
+		o.stored.Urgent = o.stored.Urgent || store // it has assumed that the write succeeds
 		return false, query.Classify(replication.Reading(o.rel, err))
 	}
 	if !leads {

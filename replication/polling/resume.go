@@ -11,10 +11,21 @@ import (
 )
 
 // resume continues from a stored row, after checking that it still fits the table's numbering.
-func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error {
+// While the table is locked, it fails and can be called again. Once it has succeeded, it does nothing.
+func (s *Source) resume(ctx context.Context, o *outbox) error {
+	row := o.unresumed
+	if row == nil {
+		return nil
+	}
+	if row.State.Unchecked != nil {
+		if err := query.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Resume(ctx, s.conn, row) }); err != nil {
+			return err
+		}
+	}
 	o.Fresh, o.snapshotted, o.begun = row.Fresh, row.State.Snapshotted, !row.Fresh
 	o.acked, o.ages.sightings = row.Clone(), row.State.Backlog
 	o.durable = row.State.Durable
+	o.durable.Predating = 0 // polling reads those rows first
 	if row.Fresh && o.durable.AckedAbove == nil {
 		o.durable.AckedAbove = new(row.Done)
 	}
@@ -28,7 +39,7 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 	var seen *cursor.Observation
 	var reset *cursor.Reset
 	started := time.Now()
-	err := query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil || reset != nil {
 			return err
 		}
@@ -43,12 +54,15 @@ func (s *Source) resume(ctx context.Context, o *outbox, row *progress.Row) error
 		o.auditDue = seen.Last != row.Done || !o.vanished.settled()
 		return s.warnAboutOlderRows(ctx, o, row)
 	})
-	o.read = o.acked.Clone()
-	if err == nil && o.durable.Repaired {
+	if err != nil {
+		return err
+	}
+	o.read, o.unresumed, o.stored.Urgent = o.acked.Clone(), nil, true
+	if o.durable.Repaired {
 		s.acceptRepair(ctx, o, seen.Last)
 	}
-	if err != nil || reset == nil {
-		return err
+	if reset == nil {
+		return nil
 	}
 	return s.handleReset(ctx, o, reset, seen)
 }
@@ -87,7 +101,7 @@ const cleanupGrace = time.Second
 // while a DELETE in the same transaction is visible only after the commit.
 func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *cursor.Reset) (reset *cursor.Reset, seen *cursor.Observation, err error) {
 	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && query.Wait(ctx, ctx, cursor.GapEvery) == nil; {
-		err = query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+		err = query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 			if seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow); err == nil {
 				reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
 			}

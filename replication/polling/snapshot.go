@@ -6,8 +6,11 @@ import (
 	"fmt"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -20,7 +23,6 @@ func (s *Source) older(ctx, stop context.Context, o *outbox, h replication.Handl
 		return nil
 	}
 	if s.cfg.Before {
-		s.report.SnapshotBegins(o.String())
 		if err := s.snapshot(ctx, stop, o, h); err != nil {
 			return fmt.Errorf("read the snapshot of %s: %w", o, err)
 		}
@@ -59,7 +61,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 	}
 	condition := fmt.Sprintf("%s <= %d", replication.Quote(s.cfg.Position), last)
 	var rows int64
-	err := s.conn.QueryRow(ctx, `SELECT count(*) FROM (SELECT FROM `+o.Quoted()+` WHERE `+condition+` LIMIT $1) older`, maxCounted).Scan(&rows)
+	err := s.conn.QueryRow(ctx, `SELECT count(*) FROM (SELECT FROM `+o.SQL()+` WHERE `+condition+` LIMIT $1) older`, maxCounted).Scan(&rows)
 	if err != nil {
 		return fmt.Errorf("count the rows of %s that predate the setup: %w", o, err)
 	}
@@ -81,8 +83,12 @@ func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Ha
 	if err := replication.BeginReading(ctx, conn, ""); err != nil {
 		return err
 	}
+	if err := lockForSnapshot(ctx, conn, o); err != nil {
+		return err
+	}
+	s.report.SnapshotBegins(o.String())
 	position, selection := replication.Quote(s.cfg.Position), s.cfg.Selection.ByPosition(s.cfg.Position)
-	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.Quoted() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
+	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.SQL() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
 	rows := 0
 	s.sending = o
 	return replication.ReadRows(ctx, conn, o.rel, sql, func(values []schema.Datum) error {
@@ -98,6 +104,16 @@ func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Ha
 		step := s.journal.add(entry{of: o, kind: noChange})
 		return insert(h, replication.Begin{CommitLSN: pglogrepl.LSN(step)}, o.rel, values, step) // no commit time is known
 	})
+}
+
+// lockForSnapshot fails if the table is locked, or was rewritten after the snapshot began and so would look empty.
+func lockForSnapshot(ctx context.Context, conn *pgx.Conn, o *outbox) error {
+	ctx, cancel := query.Bound(ctx)
+	defer cancel()
+	if err := query.LimitLockWaits(ctx, conn); err != nil {
+		return err
+	}
+	return query.Classify(dbstate.LockUnchanged(ctx, conn, []dbstate.Relation{o.Relation}))
 }
 
 // olderRows are handed on between two looks at the clock.

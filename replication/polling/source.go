@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
@@ -40,12 +41,17 @@ type Source struct {
 	unacquired atomic.Pointer[survey.Table] // a new table whose progress row could not be acquired
 	incomplete bool                         // some table has a progress row, but is not polled
 
+	interrupted bool // a lock has kept this round from reading some table
+	locksAt     time.Time
+
 	batch      batch
 	sending    *outbox // the table of the batch
 	sendFailed bool    // the Handler has not taken all of it
 
 	all, active sequenceGroup
 	auditor     auditor
+
+	blockedLog loglimit.Limiter
 
 	tickedAt   time.Time
 	renewedAt  time.Time
@@ -129,7 +135,10 @@ func (s *Source) Unhealthy() error {
 		return fmt.Errorf("%s is not polled yet, because its progress row is locked or leased", t)
 	}
 	for _, o := range *s.published.Load() {
-		if o.changes.unreadableFor() > maxUnreadable {
+		if lock := o.lock.Load(); lock != nil && time.Since(lock.since) > maxUnreadable {
+			return fmt.Errorf("%s is not polled, because it is locked by %s; the other tables are polled", o, lock.by)
+		}
+		if o.changes.unreadableFor() > maxUnreadable && !o.locked() {
 			return fmt.Errorf("%s is not polled, because its sequence is locked by a transaction or is not readable", o)
 		}
 		if o.vanished.ongoing() {
@@ -207,6 +216,9 @@ func (s *Source) round(ctx, stop context.Context, h replication.Handler, pause t
 	if err := s.review(ctx); err != nil {
 		return noRows, err
 	}
+	if err := s.followLocks(ctx); err != nil {
+		return noRows, err
+	}
 	if err := s.prepareHandover(ctx); err != nil {
 		return noRows, err
 	}
@@ -218,7 +230,7 @@ func (s *Source) round(ctx, stop context.Context, h replication.Handler, pause t
 		return result, err
 	}
 	if result != moreRows {
-		s.handover.drained(s.journal.last)
+		s.handover.drained(s.journal.last, !s.interrupted)
 	}
 	if s.handover.complete {
 		return result, nil
@@ -271,12 +283,10 @@ func (s *Source) Wait(ctx context.Context, room <-chan struct{}, h replication.H
 // wait. If Run completed a HandOver and everything is acknowledged, it also switches the mode.
 func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	s.journal.settle(uint64(h.Confirmed()))
-	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
-		if s.handover.complete && len(s.journal.entries) == 0 {
-			return s.switchToReplication(ctx)
-		}
-		return s.release(ctx, Polls)
-	})
+	if s.handover.complete && len(s.journal.entries) == 0 {
+		return s.switchOrRelease(ctx)
+	}
+	return query.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) })
 }
 
 // release stores the progress of all tables, gives up the lease and sets the mode. It must run in a transaction.

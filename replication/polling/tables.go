@@ -43,6 +43,7 @@ func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uin
 	joining := make([]*outbox, len(tables))
 	for i, t := range tables {
 		o := &outbox{Table: *t, log: s.cfg.Log.With().Stringer("table", t).Logger(), stored: progress.NewStoredRow(rows[t.OID])}
+		o.unresumed, o.read = rows[t.OID], rows[t.OID].Clone()
 		o.changes.writes, o.changes.catalog = entries[t.OID].Writes, entries[t.OID].Catalog
 		for _, hazard := range t.Hazards() {
 			o.log.Warn().Msg(hazard)
@@ -52,11 +53,14 @@ func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uin
 	if err := s.describe(ctx, joining...); err != nil {
 		return err
 	}
+	s.setOutboxes(slices.Concat(s.outboxes, joining))
 	for _, o := range joining {
-		if err := s.resume(ctx, o, rows[o.OID]); err != nil {
+		if o.dropped || o.locked() {
+			continue
+		}
+		if err := s.isolate(ctx, o, s.resume(ctx, o)); err != nil {
 			return err
 		}
-		s.setOutboxes(append(s.outboxes, o))
 		if s.renewalDue() {
 			if err := s.keep(ctx); err != nil {
 				return err
@@ -64,6 +68,7 @@ func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uin
 		}
 		s.heard()
 	}
+	s.heard()
 	s.handover.restart()
 	return nil
 }
@@ -161,7 +166,7 @@ func (s *Source) admitNew(ctx context.Context) error {
 		s.unacquired.Store(nil)
 		return nil
 	}
-	rows, err := s.store.Take(ctx, s.conn, Polls, s.cfg.Lease, oidsOf(tables))
+	rows, err := s.take(ctx, tables)
 	if err != nil {
 		return err
 	}
@@ -208,7 +213,7 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 		return query.Changed(errors.New("every outbox table was dropped"))
 	}
 	s.renewedAt = time.Time{} // the row that carries the lease may be deleted at any moment
-	return nil
+	return s.tidy(ctx)
 }
 
 // unlessDropped returns the error of a table's work, or nil if the table was dropped under it.

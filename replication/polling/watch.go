@@ -95,7 +95,7 @@ func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 	}
 	sequences := make([]uint32, len(found.Ready))
 	for i, t := range found.Ready {
-		sequences[i] = t.SequenceOID
+		sequences[i] = t.Position.SequenceOID
 	}
 	last, err := new(cursor.SequenceReader).Read(ctx, conn, sequences)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
@@ -56,15 +57,17 @@ func (s *Session) survey(ctx context.Context) error {
 
 // join starts and ends the tracking of tables, as the last survey requires.
 func (s *Session) join(ctx context.Context) error {
+	left := false
 	for oid, t := range s.tables {
 		if s.ready[oid] == nil {
+			left = true
 			s.ledger.putBack(oid, &batch{replayed: t.unsaved})
 			delete(s.tables, oid)
 		} else if t.state.Publications != s.publications[oid] {
 			t.state.Publications, t.dirty = s.publications[oid], true
 		}
 	}
-	if len(s.tables) == len(s.ready) {
+	if len(s.tables) == len(s.ready) && !left {
 		return nil
 	}
 	if _, err := s.own(ctx, false); err != nil {
@@ -191,10 +194,12 @@ func (s *Session) problem() error {
 	}
 	problems := []error{s.setupErr, notStored}
 	for _, doubt := range s.doubts {
-		problems = append(problems, s.cfg.storedDoubt(doubt))
+		problems = append(problems, s.cfg.store().DoubtError(doubt))
 	}
 	for _, t := range s.sorted() {
-		problems = append(problems, t.failure, t.warning)
+		if !t.dropped && (!t.based || !pgsession.IsLockTimeout(t.failure)) { // a recovery would wait for a locked table
+			problems = append(problems, t.failure, t.warning)
+		}
 	}
 	return errors.Join(problems...)
 }

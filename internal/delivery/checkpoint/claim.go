@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
@@ -18,20 +19,13 @@ func (s *Session) load(ctx context.Context) (rows []progress.Row, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.checkpointed = slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() })
+	s.checkpointed = anyCheckpoint(rows)
 	rows = withoutDropped(rows)
 	s.migrated = len(rows) == 0 || rows[0].Migrated // the row of a relay without positions is never older
 	if s.cfg.Recover && !s.migrated {
 		return nil, s.cfg.store().NotMigrated()
 	}
-	polled := func(r progress.Row) bool { return r.Mode == string(progress.Polls) }
-	switch {
-	case !slices.ContainsFunc(rows, polled):
-		return rows, nil
-	case slices.ContainsFunc(rows, func(r progress.Row) bool { return !polled(r) }):
-		return nil, s.cfg.store().MixedModes()
-	}
-	return nil, progress.ErrModeChanged
+	return rows, s.cfg.store().CheckMode(rows, progress.Streams)
 }
 
 // storedUntil returns a WAL position after every commit that the rows may cover.
@@ -84,6 +78,9 @@ func (s *Session) claimAgain(ctx context.Context) error {
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 	claim := progress.Claim{All: all, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
+		if err := s.cfg.store().Tidy(ctx, s.conn, slices.Collect(maps.Keys(s.tables))); err != nil {
+			return err
+		}
 		rows, err = s.cfg.store().Claim(ctx, s.conn, claim)
 		return err
 	})

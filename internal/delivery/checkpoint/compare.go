@@ -3,9 +3,7 @@ package checkpoint
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -39,8 +37,9 @@ type probe struct {
 	target int64 // an earlier sample, which the checkpoint has yet to cover
 	lowest int64 // the lowest uncovered row up to sample, or 0
 
-	awaited int64 // a sample from before the open writers were listed
-	settled int64 // no open transaction holds a position up to here
+	awaiting bool  // the table's open writers were listed, and have not all ended
+	awaited  int64 // a sample from before the open writers were listed
+	settled  int64 // no open transaction holds a position up to here
 
 	suspect  *suspect
 	sweepDue bool
@@ -153,40 +152,57 @@ func (s *Session) compare(ctx context.Context, acked pglogrepl.LSN) (missing *ta
 	return nil, nil
 }
 
-// checkWriters notes when the transactions that may hold the awaited positions have ended.
+// checkWriters notes when the transactions that may hold the awaited positions have ended. It ignores
+// the tables that await nothing or have failed, so that a lock on one of them delays no other.
 func (s *Session) checkWriters(ctx context.Context) error {
-	needed := s.writers.Started
-	for _, t := range s.tables {
+	var awaited []uint32
+	for oid, t := range s.tables {
 		if t.unnumbered && t.trust == nil {
 			t.trust, t.unnumbered = &trust{upTo: t.last}, false
 		}
-		if s.writers.Started {
-			continue
+		if t.failure != nil {
+			t.await(false)
+		} else if !s.writers.Started {
+			t.await(t.cursor.Settled() < t.sample || len(t.absent) > 0 || t.trust != nil && !t.trust.settled)
 		}
-		t.awaited, t.absentAwaited, t.absent = t.sample, t.absent, nil
-		needed = needed || t.cursor.Settled() < t.sample || len(t.absentAwaited) > 0
-		if t.trust != nil && !t.trust.settled {
-			t.trust.awaited, needed = true, true
+		if t.awaiting {
+			awaited = append(awaited, oid)
 		}
 	}
-	if !needed {
-		return nil
-	}
-	ended, err := s.writers.Ended(ctx, s.conn, slices.Collect(maps.Keys(s.tables)))
-	if !ended {
-		s.writers.Started = true
-		return err
+	if len(awaited) > 0 {
+		if ended, err := s.writers.Ended(ctx, s.conn, awaited); !ended {
+			return err
+		}
 	}
 	s.writers = cursor.WriterWait{}
 	for _, t := range s.tables {
-		t.settled = t.awaited
-		t.absentSettled.Add(t.absentAwaited...)
-		t.absentAwaited = nil
-		if t.trust != nil {
-			t.trust.settled = t.trust.awaited
-		}
+		t.writersEnded()
 	}
 	return nil
+}
+
+// await includes the table in the wait for the writers, or excludes it.
+func (p *probe) await(included bool) {
+	p.absent.Add(p.absentAwaited...)
+	p.awaiting, p.absentAwaited = included, nil
+	if included {
+		p.awaited, p.absentAwaited, p.absent = p.sample, p.absent, nil
+	}
+	if p.trust != nil {
+		p.trust.awaited = included
+	}
+}
+
+func (p *probe) writersEnded() {
+	if !p.awaiting {
+		return
+	}
+	p.settled = p.awaited
+	p.absentSettled.Add(p.absentAwaited...)
+	p.awaiting, p.absentAwaited = false, nil
+	if p.trust != nil {
+		p.trust.settled = p.trust.settled || p.trust.awaited
+	}
 }
 
 // sweepEvery bounds how often the skipped positions of a busy table are searched for late rows.

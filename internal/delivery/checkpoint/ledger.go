@@ -138,6 +138,13 @@ func (l *ledger) allow(limit pglogrepl.LSN) {
 	l.limit, l.writing = limit, 0
 }
 
+// limited reports whether the slot is confirmed only up to what is stored.
+func (l *ledger) limited() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.limit != unlimited
+}
+
 // confirmed returns the highest result of confirmable.
 func (l *ledger) confirmed() pglogrepl.LSN {
 	l.mu.Lock()

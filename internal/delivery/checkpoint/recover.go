@@ -3,54 +3,32 @@ package checkpoint
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // A recovery is a switch to polling and back. It starts with one UPDATE of the progress rows,
 // which are true after every commit, so a crash at any step needs no special handling.
 
-// RecoveryCause says why a recovery started.
-type RecoveryCause string
-
-// The causes of a recovery.
-const (
-	SlotMissing     RecoveryCause = "slot_missing"
-	SlotLost        RecoveryCause = "slot_lost"
-	SlotAhead       RecoveryCause = "slot_ahead"
-	SlotRecreated   RecoveryCause = "slot_recreated"
-	RowsNotStreamed RecoveryCause = "rows_not_streamed"
-)
-
-var causeText = map[RecoveryCause]string{
-	SlotMissing:     "does not exist",
-	SlotLost:        "was invalidated",
-	SlotAhead:       "is ahead of the server's WAL",
-	SlotRecreated:   "may have been recreated or advanced",
-	RowsNotStreamed: "may lack rows of the outbox",
-}
-
 // RecoveryStarted is the error that ends a streaming session after the switch to polling.
-type RecoveryStarted struct{ Cause RecoveryCause }
+type RecoveryStarted struct{ Cause progress.RecoveryCause }
 
 func (r *RecoveryStarted) Error() string {
-	return "the replication slot " + causeText[r.Cause] + "; polling from the last checkpoint"
+	return "the replication slot " + progress.DescribeCause(r.Cause) + "; polling from the last checkpoint"
 }
 
 // Recover switches to polling if the slot is unusable, and returns why. It also drops such a
 // slot. It returns no cause if the slot is usable, the tables are already polled, or there is no
 // checkpoint yet. If the tables may lack events, it returns an error of class Human.
-func Recover(ctx context.Context, shared progress.Config) (cause RecoveryCause, err error) {
+func Recover(ctx context.Context, shared progress.Config) (cause progress.RecoveryCause, err error) {
 	cfg := config{shared}
 	err = cfg.withCheckpoints(ctx, false, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		// The rows were read first: if another relay replaces the slot, their versions change.
@@ -96,17 +74,21 @@ func CheckRecovery(ctx context.Context, shared progress.Config) error {
 			case !row.HasCheckpoint():
 				return ErrNoCheckpoint
 			case row.Doubt != "":
-				return cfg.storedDoubt(row.Doubt)
+				return cfg.store().DoubtError(row.Doubt)
 			}
-			found, err := cfg.findObstacle(ctx, conn, &row)
-			if err != nil {
+			var found progress.Obstacle
+			err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
+				found, err = cfg.store().FindObstacle(ctx, conn, &row)
+				return err
+			})
+			if err != nil && !pgsession.IsLockTimeout(err) {
 				return err
 			}
-			if found.repair != "" && unusable != "" {
-				return cfg.unrecoverable(unusable, found)
+			if found.Repair != "" && unusable != "" {
+				return cfg.store().Unrecoverable(&row, unusable, found)
 			}
-			if found.blocks() || found.reason != "" && unusable == "" {
-				return errors.New(found.reason)
+			if found.Blocks() || found.Reason != "" && unusable == "" {
+				return errors.New(found.Reason)
 			}
 		}
 		return nil
@@ -119,52 +101,43 @@ func (c *config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []prog
 	if err != nil {
 		return err
 	}
-	cause, err := c.suspect(ctx, conn, rows, slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
+	var cause progress.RecoveryCause
+	err = query.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		cause, err = c.suspect(ctx, conn, rows, slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
+		return err
+	})
 	if err != nil || cause == "" {
 		return err
 	}
 	for _, row := range rows {
-		if err := c.checkRecoverable(ctx, conn, &row, cause); err != nil {
+		err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
+		if err != nil && !pgsession.IsLockTimeout(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkRecoverable returns an error of class Human if polling from a row's checkpoint might miss events.
-func (c *config) checkRecoverable(ctx context.Context, conn *pgx.Conn, row *progress.Row, cause RecoveryCause) error {
-	found, err := c.findObstacle(ctx, conn, row)
-	if err != nil || !found.blocks() {
-		return err
-	}
-	return c.unrecoverable(cause, found)
-}
-
 // withCheckpoints connects, checks the setup and calls do with the progress rows. Unless it is
 // strict, one table that is set up suffices.
 func (c *config) withCheckpoints(ctx context.Context, strict bool, do func(context.Context, *pgx.Conn, []progress.Row) error) error {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
-	defer cancel()
-	conn, err := c.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	found, err := survey.Outboxes(ctx, conn, &c.Config)
-	if err != nil {
-		return err
-	}
-	if found.Problems != nil && (strict || len(found.Ready) == 0) {
-		return found.Problems
-	}
-	rows, err := c.loadLive(ctx, conn)
-	if err != nil {
-		return err
-	}
-	if len(rows) > 0 && !rows[0].Migrated {
-		return c.store().NotMigrated()
-	}
-	return do(ctx, conn, rows)
+	return pgsession.WithConn(ctx, c.Dial, query.Timeout, func(ctx context.Context, conn *pgx.Conn) error {
+		found, err := survey.Outboxes(ctx, conn, &c.Config)
+		if err != nil {
+			return err
+		}
+		if found.Problems != nil && (strict || len(found.Ready) == 0) {
+			return found.Problems
+		}
+		rows, err := c.loadLive(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if len(rows) > 0 && !rows[0].Migrated {
+			return c.store().NotMigrated()
+		}
+		return do(ctx, conn, rows)
+	})
 }
 
 // loadLive reads the progress rows of the tables that still exist.
@@ -183,6 +156,12 @@ func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) e
 	if !s.cfg.Recover || s.setupErr != nil {
 		return nil
 	}
+	return s.RecoverOlderRows(ctx, acked)
+}
+
+// RecoverOlderRows starts a recovery after the stream has ended with ErrOlderRows. It returns
+// a *RecoveryStarted, or why it cannot start.
+func (s *Session) RecoverOlderRows(ctx context.Context, acked pglogrepl.LSN) error {
 	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
 	if err := s.Flush(ctx, acked, false); err != nil {
@@ -202,11 +181,11 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 			return progress.ErrLeaseLost
 		}
 	}
-	return s.startRecovery(ctx, rows, RowsNotStreamed)
+	return s.startRecovery(ctx, rows, progress.RowsNotStreamed)
 }
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
-func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause RecoveryCause) error {
+func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
 	switched, err := s.cfg.switchToPolling(ctx, s.conn, rows, cause)
 	if switched {
 		s.recovering = true
@@ -216,62 +195,25 @@ func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause 
 }
 
 // switchToPolling switches all rows or none. It does nothing unless one is streamed and has a checkpoint.
-func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause RecoveryCause) (switched bool, err error) {
+func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause) (switched bool, err error) {
 	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
-	if !slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() }) {
+	if !anyCheckpoint(rows) {
 		return false, nil
 	}
-	err = query.Pinned(ctx, conn, func(ctx context.Context) error {
-		published, err := publications(ctx, conn, oidsOf(rows))
-		if err != nil {
-			return err
-		}
-		for _, row := range rows {
-			// The update comes first, so that an outdated row is never the ground for a refusal.
-			if err := c.store().ToPolling(ctx, conn, &row); err != nil {
-				return err
-			}
-			if err := c.checkRecoverable(ctx, conn, &row, cause); err != nil {
-				return err
-			}
-			republished := row.State.Publications != "" && row.State.Publications != published[row.OID]
-			if err := c.restoreOrder(ctx, conn, &row, cause == RowsNotStreamed || republished); err != nil {
-				return err
-			}
-		}
-		return c.store().DroppedToPolling(ctx, conn)
+	var published map[uint32]string
+	err = query.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		published, err = publications(ctx, conn, oidsOf(rows))
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	err = c.store().ToPolling(ctx, conn, rows, cause, func(row *progress.Row) bool {
+		return cause == progress.RowsNotStreamed || row.State.Publications != "" && row.State.Publications != published[row.OID]
 	})
 	return err == nil, err
 }
 
-// restoreOrder makes polling send the rows after the first uncovered one again, if rows have bypassed
-// the stream or are suspected to. Otherwise a key would end on an old event.
-func (c *config) restoreOrder(ctx context.Context, conn *pgx.Conn, row *progress.Row, suspected bool) error {
-	if !suspected && len(row.Gaps) == 0 {
-		return nil
-	}
-	t, err := cursor.Describe(ctx, conn, c.Position, row.OID)
-	if err != nil {
-		return err
-	}
-	if !suspected { // the slot may have been lost before the comparison found them
-		if row.State.Origin != t.Origin {
-			return nil
-		}
-		if overtaken, err := t.Overtaken(ctx, conn, &row.Cursor, row.State.Verified, c.keyColumn()); !overtaken {
-			return err
-		}
-	}
-	missing, err := t.LowestRow(ctx, conn, row.Gaps)
-	if err != nil {
-		return err
-	}
-	done := row.Done
-	if missing != 0 {
-		done = missing - 1
-	}
-	if err := c.store().Bypassed(ctx, conn, row.OID, done); err != nil {
-		return fmt.Errorf("rewind the progress of %s: %w", t.Name, err)
-	}
-	return nil
+func anyCheckpoint(rows []progress.Row) bool {
+	return slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() })
 }

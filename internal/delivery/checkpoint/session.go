@@ -44,6 +44,8 @@ type Stream struct {
 	Snapshotted bool
 	// Leaving prepares a switch to polling.
 	Leaving bool
+
+	ungated bool
 }
 
 // Session connects one WAL stream with the progress table. It filters out the rows that polling
@@ -55,6 +57,7 @@ type Session struct {
 	stream Stream
 	conn   *pgx.Conn
 	filter *filter
+	gate   gate
 	ledger *ledger
 
 	openedAt     time.Time
@@ -79,15 +82,6 @@ type config struct{ progress.Config }
 
 func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
 
-// keyColumn returns the column of the record's key, or "" if it is not known.
-func (c *config) keyColumn() string {
-	const key = 1
-	if len(c.EventColumns) <= key {
-		return ""
-	}
-	return c.EventColumns[key]
-}
-
 // Open begins a relay's turn to read the WAL. With Config.Recover, it returns a *RecoveryStarted
 // if the slot may lack events. A progress table that cannot be written is no error: Run reports it.
 func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, error) {
@@ -104,6 +98,7 @@ func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, er
 		conn:     conn,
 		openedAt: time.Now(),
 		filter:   &filter{column: cfg.Position},
+		gate:     gate{passed: make(map[uint32]bool)},
 		ledger:   newLedger(stream.Start.Confirmed),
 		tables:   make(map[uint32]*table),
 	}
@@ -132,6 +127,7 @@ func (s *Session) begin(ctx context.Context) error {
 	rows, err := s.load(ctx)
 	if err == nil {
 		s.filter.load(rows)
+		s.gate.active = s.cfg.Recover && !s.stream.ungated && anyCheckpoint(rows)
 		s.ledger.replayUntil = max(s.stream.Remembered, storedUntil(rows))
 		err = s.claim(ctx, rows)
 	}
@@ -144,6 +140,7 @@ func (s *Session) adopt(previous *Session) {
 	batches, _ := previous.ledger.take(s.stream.Remembered, func(uint32) bool { return true })
 	for oid, b := range batches {
 		s.ledger.batch(oid).addReplayed(b.replayed, b.positions)
+		s.gate.passed[oid] = len(b.replayed)+len(b.positions) > 0
 		previous.ledger.putBack(oid, b) // for the next attempt, if this session fails to open
 	}
 	for oid, t := range previous.tables {
@@ -165,7 +162,7 @@ func (s *Session) Past(confirmed pglogrepl.LSN) bool { return confirmed >= s.fil
 func (s *Session) tracksRows() bool { return s.cfg.Recover || s.leaving.Load() }
 
 // Delivered notes a row of the transaction that committed at commit, and reports whether polling
-// has already delivered it.
+// has already delivered it. After ErrOlderRows, the caller must call RecoverOlderRows.
 func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) (bool, error) {
 	if !s.tracksRows() && s.Past(commit) {
 		return false, nil
@@ -176,6 +173,9 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 	}
 	if numbered && s.filter.polled(rel.OID, position, commit) {
 		return true, nil
+	}
+	if err := s.checkOlderRows(rel.OID, position); err != nil {
+		return false, err
 	}
 	if s.tracksRows() {
 		s.ledger.add(streamedRows{commit: commit, table: rel.OID, numbered: numbered, lo: position, hi: position})
@@ -192,10 +192,17 @@ const localCommitSQL = `SELECT pg_catalog.set_config('synchronous_commit', 'loca
 	FROM lower(current_setting('synchronous_standby_names')) names
 	WHERE strpos(names, '*') > 0 OR strpos(names, lower(current_setting('application_name'))) > 0`
 
+// lockTimeout keeps a transaction from waiting for long behind DDL, or behind a leader that has vanished.
+const lockTimeout = 2 * time.Second
+
 // transact runs do in a pinned transaction that waits only briefly for a lock.
 func (s *Session) transact(ctx context.Context, do func(context.Context) error) error {
-	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
-		if _, err := s.conn.Exec(ctx, "SET LOCAL lock_timeout = '2s'; "+localCommitSQL); err != nil {
+	return s.cfg.store().Explain(ctx, s.conn, s.transactWithin(ctx, lockTimeout, do))
+}
+
+func (s *Session) transactWithin(ctx context.Context, lockTimeout time.Duration, do func(context.Context) error) error {
+	return query.AwaitingCommit(ctx, s.conn, lockTimeout, func(ctx context.Context) error {
+		if _, err := s.conn.Exec(ctx, localCommitSQL); err != nil {
 			return err
 		}
 		return do(ctx)

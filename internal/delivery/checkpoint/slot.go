@@ -19,7 +19,7 @@ import (
 
 // readSlot returns the relay's slot, and why it is unusable if it is. A slot of that name that
 // belongs to something else is left for package start to reject.
-func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, RecoveryCause, error) {
+func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, progress.RecoveryCause, error) {
 	slot := new(start.Slot)
 	var database string
 	var end pglogrepl.LSN
@@ -28,15 +28,15 @@ func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, Rec
 	_, lost := slot.Lost()
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return nil, SlotMissing, nil
+		return nil, progress.SlotMissing, nil
 	case err != nil:
 		return nil, "", fmt.Errorf("look up replication slot %q: %w", c.Name, err)
 	case slot.Fits(c.Name, database) != nil:
 		return slot, "", nil
 	case lost:
-		return slot, SlotLost, nil
+		return slot, progress.SlotLost, nil
 	case pglogrepl.LSN(slot.ConfirmedFlushLSN) > end:
-		return slot, SlotAhead, nil
+		return slot, progress.SlotAhead, nil
 	}
 	return slot, "", nil
 }
@@ -64,9 +64,9 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	}
 	tracked, moved := s.trackable(rows), record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN))
 	if moved && len(tracked) < len(rows) { // no comparison would find the rows of the other tables
-		return s.startRecovery(ctx, rows, SlotRecreated)
+		return s.startRecovery(ctx, rows, progress.SlotRecreated)
 	}
-	var cause RecoveryCause
+	var cause progress.RecoveryCause
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
 		cause, err = s.cfg.suspect(ctx, s.conn, tracked, &slot, moved)
 		return err
@@ -82,8 +82,8 @@ func (s *Session) trackable(rows []progress.Row) []progress.Row {
 }
 
 // suspect returns why the slot may lack rows that follow the checkpoint. moved says that it is
-// beyond the stored limit.
-func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (RecoveryCause, error) {
+// beyond the stored limit. It must run in a transaction.
+func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
 	described, err := cursor.DescribeAll(ctx, conn, c.Position, oidsOf(rows))
 	if err != nil {
 		return "", err
@@ -93,23 +93,28 @@ func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Ro
 		return "", err
 	}
 	for _, row := range rows {
-		var cause RecoveryCause
+		var cause progress.RecoveryCause
 		numbered := described[row.OID]
 		switch {
 		case numbered == nil || row.Mode != string(progress.Streams) || !row.HasCheckpoint():
 			continue
 		case row.State.Origin != numbered.Origin:
-			return SlotRecreated, nil
+			return progress.SlotRecreated, nil
 		case moved:
-			cause = SlotRecreated
+			cause = progress.SlotRecreated
 		case row.Owner != "" && !progress.KeepsLimit(row.Owner) && pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
-			cause = SlotRecreated // older releases store a position at which they held the slot
+			cause = progress.SlotRecreated // older releases store a position at which they held the slot
 		case row.State.Publications != "" && row.State.Publications != published[row.OID]:
-			cause = RowsNotStreamed
+			cause = progress.RowsNotStreamed
 		default:
 			continue
 		}
-		if pending, err := writtenSince(ctx, conn, numbered, &row); pending || err != nil {
+		var pending bool
+		locked, err := query.UnlessLocked(ctx, conn, func() (err error) {
+			pending, err = writtenSince(ctx, conn, numbered, &row)
+			return err
+		})
+		if pending || locked || err != nil {
 			return cause, err
 		}
 	}
@@ -170,6 +175,7 @@ func Describe(ctx context.Context, shared progress.Config) (stream Stream, _ err
 	if unusable != "" || !slot.Active {
 		return stream, replication.Transient.Problem("stream_ended", "no stream is reading replication slot %q", cfg.Name)
 	}
+	stream.ungated = true // the caller would not know what to do about ErrOlderRows
 	stream.Slot, stream.Start.Confirmed = *slot, pglogrepl.LSN(slot.ConfirmedFlushLSN)
 	err = conn.QueryRow(ctx, `SELECT system_identifier::text, timeline_id FROM pg_control_system(), pg_control_checkpoint()`).
 		Scan(&stream.Start.SystemID, &stream.Start.Timeline)

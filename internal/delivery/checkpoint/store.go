@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // auditBudget bounds the time that one step spends on tables without acknowledged rows.
@@ -44,15 +45,22 @@ func (s *Session) putBack(batches map[uint32]*batch) {
 	}
 }
 
+// tableLockTimeout is long enough for a short migration, and leaves most of the time to the other tables.
+const tableLockTimeout = 200 * time.Millisecond
+
 // onTable runs do in a transaction. A table that is locked, changed or dropped fails alone.
 func (s *Session) onTable(ctx context.Context, t *table, do func(context.Context) error) error {
-	err := s.transact(ctx, do)
+	err := s.transactWithin(ctx, tableLockTimeout, do)
 	if t.failure = err; err == nil || s.conn.IsClosed() {
 		return err
 	}
 	t.failure = fmt.Errorf("the checkpoint of %s is not advancing: %w", t.numbered.Name, err)
 	t.due, t.redefined, t.retryAt = true, true, time.Now().Add(retryEvery)
-	return nil
+	ctx, cancel := query.Bound(ctx)
+	defer cancel()
+	dropped, err := progress.Dropped(ctx, s.conn, []uint32{t.numbered.Origin.Table})
+	t.dropped = len(dropped) > 0
+	return err
 }
 
 // limitEvery is how often the limit follows WAL that has no outbox rows.

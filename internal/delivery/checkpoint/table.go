@@ -35,6 +35,7 @@ type table struct {
 	doubt   string        // to be stored; only an operator clears it
 	warning error         // a doubt that lasts as long as its cause
 	failure error         // of the last visit
+	dropped bool          // that is why; the next overview removes the table
 	retryAt time.Time
 
 	// Signs of a change, which make a visit due.
@@ -51,7 +52,7 @@ type table struct {
 func newTable(row *progress.Row, numbered *cursor.Table, established bool, now pglogrepl.LSN) *table {
 	t := &table{numbered: numbered, stored: progress.NewStoredRow(row), found: row, due: true}
 	t.state.Durable, t.state.Snapshotted = row.State.Durable, row.State.Snapshotted
-	t.state.Bypassed = false
+	t.state.Bypassed, t.state.Table = false, row.State.Table
 	if row.State.Origin.System != numbered.Origin.System {
 		t.state.FirstLSN, t.state.Renumbered, t.state.Swept = 0, 0, 0
 	}
@@ -107,11 +108,28 @@ func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 			return fmt.Errorf("read the current transaction id: %w", err)
 		}
 	}
-	if t.cursor.Anchor == nil || time.Since(t.activityAt) >= overviewEvery {
-		t.activityAt = time.Now()
-		t.state.Activity, err = t.numbered.Activity(ctx, s.conn)
+	if name := t.numbered.Name.String(); name != t.state.Table {
+		t.state.Table, t.dirty = name, true
 	}
-	return err
+	if t.cursor.Settled() >= t.state.Predating {
+		t.state.Predating = 0
+	}
+	return s.readActivity(ctx, t)
+}
+
+// readActivity refreshes the statistics. Without an anchor, a recovery takes each change that was not stored for a deletion.
+func (s *Session) readActivity(ctx context.Context, t *table) error {
+	if t.cursor.Anchor != nil && time.Since(t.activityAt) < overviewEvery {
+		return nil
+	}
+	now, err := t.numbered.Activity(ctx, s.conn)
+	if err != nil {
+		return err
+	}
+	before := t.state.Activity
+	t.dirty = t.dirty || t.cursor.Anchor == nil && (now.Storage != before.Storage || now.Deleted != before.Deleted)
+	t.state.Activity, t.activityAt = now, time.Now()
+	return nil
 }
 
 // checkNumbering observes the table, and adapts the cursor if its positions are being reused.
@@ -150,7 +168,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *cursor.Ob
 	case wasMixed: // the cursor lacks the rows that were above the sequence
 		t.rebase(seen.Last)
 	case t.cursor.Anchor != nil && !seen.HasAnchor():
-		t.warning = errors.New(anchorDeleted(t.numbered))
+		t.warning = errors.New(progress.AnchorDeleted(t.numbered))
 	case t.based && !t.expectsRows() && s.Past(s.ledger.confirmed()): // until then, the filter needs the polled positions
 		t.cursor.Vacate(seen.Vacant(&t.cursor))
 	}

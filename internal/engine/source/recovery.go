@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
@@ -44,6 +45,13 @@ const reasonUndecodable = "publication_missing"
 // recoverIfUndecodable starts a recovery if no stream can get past an error. Where a recovery is
 // impossible it returns that error, so the earlier events are still delivered.
 func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) error {
+	if errors.Is(streamErr, checkpoint.ErrOlderRows) {
+		err := cmp.Or(s.progress.RecoverOlderRows(ctx, s.confirmed()), streamErr)
+		if s.report.recoveryStarted(err) {
+			s.consumer.Abort(err) // another relay may already be polling
+		}
+		return err
+	}
 	if s.progress == nil || replication.Reason(streamErr) != reasonUndecodable {
 		return streamErr
 	}

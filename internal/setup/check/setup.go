@@ -102,7 +102,7 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 // newColumn puts a warning before the first repair that would add a position column.
 func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*survey.Table) error {
 	at := slices.IndexFunc(n.found, runsSetup)
-	lacking := slices.IndexFunc(tables, func(t *survey.Table) bool { return t.Column == "" && !t.Partition })
+	lacking := slices.IndexFunc(tables, func(t *survey.Table) bool { return t.Position.Type == "" && !t.Partition })
 	if at < 0 || lacking < 0 {
 		return nil
 	}

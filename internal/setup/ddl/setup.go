@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
@@ -61,14 +62,14 @@ func (s *Setup) SQL() ([]string, error) {
 	var names []replication.Name
 	var indexes, blocks []string
 	for _, t := range tables {
-		name := replication.Name{Schema: t.Schema, Table: t.Name}
+		name, partitioned := t.Name, t.Kind == dbstate.Partitioned
 		names = append(names, name)
-		if t.OID == 0 && !t.Partitioned && !s.Adopt {
+		if t.OID == 0 && !partitioned && !s.Adopt {
 			blocks = []string{s.createTable()}
 		}
-		if !t.Indexed && !t.Partitioned && !s.Adopt {
+		if !t.Position.Indexed && !partitioned && !s.Adopt {
 			indexes = append(indexes, fmt.Sprintf("-- Index the position without blocking writers. For a partitioned table, use -print-ddl=partitioned.\n"+
-				"CREATE INDEX CONCURRENTLY IF NOT EXISTS %s ON %s (%s);", replication.Quote(t.Name+"_"+s.Position), name.SQL(), replication.Quote(s.Position)))
+				"CREATE INDEX CONCURRENTLY IF NOT EXISTS %s ON %s (%s);", replication.Quote(name.Table+"_"+s.Position), name.SQL(), replication.Quote(s.Position)))
 		}
 	}
 	blocks = append(blocks, s.track(Start{Adopt: s.Adopt}))
@@ -121,12 +122,13 @@ func (s *Setup) tables() ([]*survey.Table, error) {
 			continue
 		}
 		known[strings.ToLower(name.String())] = true
-		tables = append(tables, &survey.Table{
-			Schema:      name.Schema,
-			Name:        name.Table,
-			Partitioned: s.Partitioned,
-			Indexed:     s.Position != progress.DefaultPosition, // probably a key; index.sql makes sure
-		})
+		t := new(survey.Table)
+		t.Name = name
+		t.Position.Indexed = s.Position != progress.DefaultPosition // probably a key; index.sql makes sure
+		if s.Partitioned {
+			t.Kind = dbstate.Partitioned
+		}
+		tables = append(tables, t)
 	}
 	return tables, nil
 }

@@ -1,0 +1,118 @@
+package progress
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Obstacle is evidence that polling from a checkpoint might miss events. The zero value is none.
+type Obstacle struct {
+	Reason string
+	// latent means that nothing was written since the checkpoint, so nothing can be missing yet.
+	latent bool
+	// Repair is the statement that resolves reused positions. Other obstacles can only be accepted.
+	Repair string
+}
+
+// Blocks reports that events may be missing already.
+func (o Obstacle) Blocks() bool { return o.Reason != "" && !o.latent }
+
+// FindObstacle compares a row's checkpoint with its table.
+func (s Store) FindObstacle(ctx context.Context, conn *pgx.Conn, row *Row) (none Obstacle, _ error) {
+	if row.Doubt != "" {
+		return Obstacle{Reason: row.Doubt}, nil
+	}
+	t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
+	if errors.Is(err, pgx.ErrNoRows) {
+		if dropped, err := Dropped(ctx, conn, []uint32{row.OID}); len(dropped) > 0 || err != nil {
+			return none, cmp.Or(err, query.Changed(errors.New("an outbox table was dropped while its checkpoint was checked")))
+		}
+		return Obstacle{Reason: fmt.Sprintf("the table with OID %d no longer has a column %s that owns a sequence", row.OID, s.Position)}, nil
+	}
+	if err != nil {
+		return none, err
+	}
+	if row.Fresh { // it joined after the other tables' checkpoint, and is sent from its first row
+		return none, nil
+	}
+	if !row.HasCheckpoint() {
+		return Obstacle{Reason: fmt.Sprintf("%s has no checkpoint yet", t.Name)}, nil
+	}
+	seen, reset, err := row.Check(ctx, conn, t)
+	if err != nil {
+		return none, err
+	}
+	idle := seen.Last <= row.Settled()
+	switch {
+	case reset != nil && reset.Mixed:
+		return Obstacle{Reason: "positions were reused: " + reset.Reason, Repair: s.Repair(t, row)}, nil
+	case reset != nil && !reset.Harmless:
+		return Obstacle{Reason: "positions were reused: " + reset.Reason}, nil
+	case seen.HasAnchor(), rolledBack(row):
+		return none, nil
+	case row.Anchor != nil:
+		return Obstacle{Reason: AnchorDeleted(t), latent: idle}, nil
+	case idle, seen.Lowest != 0 && seen.Lowest <= row.Done+1, row.State.Origin != t.Origin:
+		return none, nil
+	}
+	// The table was empty at the checkpoint, and the next position has no row.
+	now, err := t.Activity(ctx, conn)
+	if err != nil || now.Deleted <= row.State.Activity.Deleted && now.Storage == row.State.Activity.Storage {
+		return none, err
+	}
+	return Obstacle{Reason: fmt.Sprintf("rows were deleted from %s after the checkpoint", t.Name)}, nil
+}
+
+// rolledBack reports that a release without checkpoints has streamed since this one stored its
+// own. The pruner of that release deletes the anchor, which then proves no foreign cleanup.
+func rolledBack(row *Row) bool {
+	if row.State.Unchecked != nil { // the switch has removed the evidence
+		return row.State.Unchecked.RolledBack
+	}
+	return row.Mode == string(Streams) && row.State.AckedAbove != nil && row.Owner != "" && !KeepsLimit(row.Owner)
+}
+
+// AnchorDeleted is the obstacle of a table that has lost the last row of its checkpoint.
+func AnchorDeleted(t *cursor.Table) string {
+	return fmt.Sprintf("the last checkpointed row of %s was deleted, so a job other than outbox-pruner may also delete undelivered rows", t.Name)
+}
+
+// Unrecoverable is the error that exits with code 3, with the statement after which the next start continues.
+func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) error {
+	label, readable := cause, cause == SlotRecreated || cause == RowsNotStreamed
+	if readable {
+		label = SlotLost
+	}
+	problem := func(advice string) error {
+		return replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events: %s. %s",
+			s.Relay, causeText[cause], found.Reason, advice)
+	}
+	if found.Repair != "" {
+		return repair.SQL(problem("Raise the sequence and let the next start send every row from the first reused position, "+
+			"with duplicates and possibly out of order"), found.Repair)
+	}
+	advice := "The application must write undelivered events again if their rows were deleted. "
+	if row.State.Unchecked != nil {
+		return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptUncheckedSQL(row))
+	}
+	if readable { // after polling, the stream's filter would discard them
+		advice += "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() +
+			"; let a relay with -slot.recover=false catch up, and stop it. "
+	}
+	return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptAllSQL())
+}
+
+// DoubtError explains a Row.Doubt.
+func (s Store) DoubtError(doubt string) error {
+	return repair.SQL(fmt.Errorf("%s. Leave cleanup to outbox-pruner and publish all columns. Then clear this condition", doubt),
+		s.clearDoubtSQL())
+}

@@ -1,0 +1,24 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+)
+
+// An empty table has no anchor, so only its statistics can show that rows were deleted.
+func TestRewriteOfEmptyOutboxIsNoDeletion(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{FakeKafka: true}), t: t}
+	r.restart()
+	r.Await(`SELECT mode = 'replication' AND state ? 'publications' FROM outbox_relay`)
+	r.Exec(`VACUUM FULL outbox`)
+	r.Await(`SELECT (state #>> '{activity,storage}')::oid = pg_relation_filenode('outbox') FROM outbox_relay`)
+	r.stopRelay()
+	r.Exec(`BEGIN; ` + r.InsertSQL() + `; ROLLBACK`)
+	r.Exec(r.InsertSQL())
+	r.DropSlot()
+	r.restart()
+	r.awaitCheckpoint()
+	r.RequireDelivered()
+}

@@ -1,0 +1,173 @@
+package tenants_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+var (
+	churnSeed  = flag.Uint64("seed", 1, "seed of TestTenantsComeAndGo")
+	churnSteps = flag.Int("steps", 12, "actions of TestTenantsComeAndGo in each mode")
+)
+
+const (
+	steadyTenants = 30
+	maxPause      = 5 * time.Second
+)
+
+// It does not run in parallel, because it measures time.
+func TestTenantsComeAndGo(t *testing.T) {
+	for _, mode := range []string{streaming, polling} {
+		t.Run(mode, func(t *testing.T) {
+			var steady []string
+			for i := range steadyTenants {
+				steady = append(steady, fmt.Sprint("t", i))
+			}
+			r := start(t, mode, steady)
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			load := &steadyLoad{rig: r, tenants: steady}
+			conn, ended := r.Connect(), make(chan error, 1)
+			go func() { ended <- load.run(ctx, conn) }()
+
+			c := &churn{rig: r, load: load, random: rand.New(rand.NewPCG(*churnSeed, 0)), next: steadyTenants, locks: map[string]func(){}}
+			for range *churnSteps {
+				c.step()
+			}
+			c.awaitRounds(int(maxPause / roundEvery)) // with the last locks held
+			for _, commit := range c.locks {
+				commit()
+			}
+			report := r.judgeAfter(stop, ended)
+			r.must(report.AtLeastOnce())
+			t.Logf("the longest pause was %s in %d rounds; %s", load.longest, load.rounds.Load(), report)
+			if load.longest > maxPause {
+				t.Errorf("the steady tenants paused for %s", load.longest)
+			}
+		})
+	}
+}
+
+// judgeAfter keeps the load running until the relay is back in its mode.
+func (r *rig) judgeAfter(stop func(), ended <-chan error) judge.Report {
+	r.t.Helper()
+	r.awaitMode()
+	stop()
+	r.must(<-ended)
+	return r.judge()
+}
+
+const roundEvery = 100 * time.Millisecond
+
+// steadyLoad writes to a third of the steady tenants in each round, and measures how long their events take.
+type steadyLoad struct {
+	*rig
+	tenants []string
+	rounds  atomic.Int64
+	longest time.Duration
+}
+
+func (l *steadyLoad) run(ctx context.Context, conn *pgx.Conn) error {
+	ticker := time.NewTicker(roundEvery)
+	defer ticker.Stop()
+	var pending []judge.Committed
+	committedAt := map[string]time.Time{}
+	for round := 0; ctx.Err() == nil; round++ {
+		for i := round % 3; i < len(l.tenants); i += 3 {
+			var id string
+			if err := conn.QueryRow(l.t.Context(), l.eventSQL(l.tenants[i])+` RETURNING id::text`).Scan(&id); err != nil {
+				return err
+			}
+			pending, committedAt[id] = append(pending, judge.Committed{ID: id}), time.Now()
+		}
+		<-ticker.C
+		if pending = l.Consumer.Missing(pending); len(pending) > 0 {
+			l.longest = max(l.longest, time.Since(committedAt[pending[0].ID]))
+		}
+		l.rounds.Add(1)
+	}
+	return nil
+}
+
+// churn changes the other tenants.
+type churn struct {
+	*rig
+	load    *steadyLoad
+	random  *rand.Rand
+	next    int
+	tenants []string
+	locks   map[string]func() // each commits the transaction that locks a tenant
+}
+
+func (c *churn) step() {
+	c.t.Helper()
+	free := slices.DeleteFunc(slices.Clone(c.tenants), func(tenant string) bool { return c.locks[tenant] != nil })
+	c.random.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
+	switch action := c.random.IntN(7); {
+	case action == 0 && len(c.locks) > 0:
+		c.unlock(slices.Sorted(maps.Keys(c.locks))[0])
+	case action <= 2 || len(free) == 0:
+		c.add()
+	case action <= 4:
+		c.t.Log("lock", free[0])
+		c.write(free[0])
+		c.locks[free[0]] = c.lock(c.eventSQL(free[0]) + `; LOCK ` + free[0] + `.outbox`)
+	default:
+		c.drop(free[0])
+	}
+	c.awaitRounds(c.random.IntN(10))
+}
+
+func (c *churn) add() {
+	c.t.Helper()
+	tenant := fmt.Sprint("t", c.next)
+	c.t.Log("add", tenant)
+	c.next, c.tenants = c.next+1, append(c.tenants, tenant)
+	c.create(tenant)
+	for range c.random.IntN(3) {
+		c.write(tenant)
+	}
+	c.setUp()
+	c.write(tenant)
+}
+
+func (c *churn) unlock(tenant string) {
+	c.t.Helper()
+	c.t.Log("unlock", tenant)
+	c.locks[tenant]()
+	delete(c.locks, tenant)
+	c.write(tenant)
+}
+
+// drop waits for the tenant's events, which would otherwise be dropped with it.
+func (c *churn) drop(tenant string) {
+	c.t.Helper()
+	c.t.Log("drop", tenant)
+	c.must(c.Consumer.WaitFor(c.Context(), slices.DeleteFunc(c.Committed(), func(e judge.Committed) bool { return e.Key != tenant })))
+	c.Exec(`DROP SCHEMA ` + tenant + ` CASCADE`)
+	c.tenants = slices.DeleteFunc(c.tenants, func(other string) bool { return other == tenant })
+}
+
+func (c *churn) awaitRounds(rounds int) {
+	c.t.Helper()
+	until := c.load.rounds.Load() + int64(rounds)
+	wait.Until(c.t, deployment.Timeout, "the steady tenants have written", func(context.Context) error {
+		if now := c.load.rounds.Load(); now < until {
+			return fmt.Errorf("round %d of %d", now, until)
+		}
+		return nil
+	})
+}
