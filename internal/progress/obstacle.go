@@ -31,7 +31,7 @@ func (s Store) FindObstacle(ctx context.Context, conn *pgx.Conn, row *Row) (none
 	if row.Doubt != "" {
 		return Obstacle{Reason: row.Doubt}, nil
 	}
-	t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
+	t, err := s.describe(ctx, conn, row.OID)
 	if errors.Is(err, pgx.ErrNoRows) {
 		if dropped, err := Dropped(ctx, conn, []uint32{row.OID}); len(dropped) > 0 || err != nil {
 			return none, cmp.Or(err, query.Changed(errors.New("an outbox table was dropped while its checkpoint was checked")))

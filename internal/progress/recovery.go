@@ -66,7 +66,7 @@ func (s Store) prepare(ctx context.Context, conn *pgx.Conn, row *Row, r Recovery
 	if err := s.CheckRecoverable(ctx, conn, row, r.Cause); err != nil || len(row.Gaps) == 0 {
 		return r.Suspected, err
 	}
-	t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
+	t, err := s.describe(ctx, conn, row.OID)
 	if err != nil {
 		return false, err
 	}
@@ -83,4 +83,11 @@ func (s Store) prepare(ctx context.Context, conn *pgx.Conn, row *Row, r Recovery
 		row.Rewind(missing - 1)
 	}
 	return true, err
+}
+
+func (s Store) describe(ctx context.Context, conn *pgx.Conn, oid uint32) (*cursor.Table, error) {
+	if t := s.described[oid]; t != nil {
+		return t, nil
+	}
+	return cursor.Describe(ctx, conn, s.Position, oid)
 }

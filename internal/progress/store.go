@@ -27,6 +27,8 @@ type Store struct {
 	Owner   string
 	Recover bool   // slot.recover
 	Key     string // the column of the record's key, if it is known
+
+	described map[uint32]*cursor.Table // spares ToPolling two queries per table
 }
 
 // StoreOf returns the store of a relay.
@@ -207,4 +209,12 @@ func scanRow(from pgx.CollectableRow) (Row, error) {
 	r.Gaps, r.Skipped = cursor.FromArrays(gapLo, gapHi), cursor.FromArrays(skippedLo, skippedHi)
 	r.Rewind(r.Done) // an operator or an older relay may have lowered done
 	return r, err
+}
+
+// OIDs returns the tables of rows.
+func OIDs(rows []Row) (oids []uint32) {
+	for _, r := range rows {
+		oids = append(oids, r.OID)
+	}
+	return oids
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -27,8 +28,11 @@ const lockTimeout = 2 * time.Second
 // if a row has changed since it was loaded, and an error of class Human if a table may lack events.
 // suspected says which tables may have rows that bypassed the stream.
 func (s Store) ToPolling(ctx context.Context, conn *pgx.Conn, rows []Row, cause RecoveryCause, suspected func(*Row) bool) error {
-	err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error {
+	err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
 		if err := s.Tidy(ctx, conn, nil); err != nil {
+			return err
+		}
+		if s.described, err = cursor.DescribeAll(ctx, conn, s.Position, OIDs(rows)); err != nil {
 			return err
 		}
 		for _, row := range rows {

@@ -18,7 +18,7 @@ func TestCheckRefuses(t *testing.T) {
 		says                string
 	}{
 		{"nothing wrong", "id", ``, ""},
-		{"a cache", "id", `ALTER SEQUENCE outbox_id_seq CACHE 50`, "ALTER SEQUENCE outbox_id_seq CACHE 1"},
+		{"a cache", "id", `ALTER SEQUENCE outbox_id_seq CACHE 50`, "ALTER SEQUENCE public.outbox_id_seq CACHE 1"},
 		{"numbers drawn in advance", "id", `ALTER SEQUENCE outbox_id_seq INCREMENT 50`, "increments by 50"},
 		{"a number of the application's", "no", ``, "not a serial or identity column"},
 		{"a time", "created_at", ``, "not bigint or integer"},

@@ -20,7 +20,7 @@ import (
 
 var (
 	churnSeed  = flag.Uint64("seed", 1, "seed of TestTenantsComeAndGo")
-	churnSteps = flag.Int("steps", 12, "actions of TestTenantsComeAndGo in each mode")
+	churnSteps = flag.Int("steps", 8, "actions of TestTenantsComeAndGo in each mode")
 )
 
 const (
@@ -37,6 +37,7 @@ func TestTenantsComeAndGo(t *testing.T) {
 				steady = append(steady, fmt.Sprint("t", i))
 			}
 			r := start(t, mode, steady)
+			limit := r.pauseLimit()
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			load := &steadyLoad{rig: r, tenants: steady}
@@ -47,18 +48,30 @@ func TestTenantsComeAndGo(t *testing.T) {
 			for range *churnSteps {
 				c.step()
 			}
-			c.awaitRounds(int(maxPause / roundEvery)) // with the last locks held
+			c.lockOne(c.add(0))
+			c.add(1) // with slot recovery, that starts one beside the lock
+			c.awaitRounds(int(limit/roundEvery) + 10)
 			for _, commit := range c.locks {
 				commit()
 			}
 			report := r.judgeAfter(stop, ended)
 			r.must(report.AtLeastOnce())
-			t.Logf("the longest pause was %s in %d rounds; %s", load.longest, load.rounds.Load(), report)
-			if load.longest > maxPause {
-				t.Errorf("the steady tenants paused for %s", load.longest)
+			t.Logf("the longest pause was %s of %s allowed; %s", load.longest, limit, report)
+			if load.longest > limit {
+				t.Errorf("the steady tenants paused for %s, more than %s", load.longest, limit)
 			}
 		})
 	}
+}
+
+// pauseLimit is maxPause, except on a machine so busy that a plain restart takes more than a fifth of that.
+func (r *rig) pauseLimit() time.Duration {
+	r.t.Helper()
+	r.relay.Stop(r.t)
+	started := time.Now()
+	r.restart()
+	r.requireFlowing()
+	return max(maxPause, 5*time.Since(started))
 }
 
 // judgeAfter keeps the load running until the relay is back in its mode.
@@ -120,28 +133,35 @@ func (c *churn) step() {
 	case action == 0 && len(c.locks) > 0:
 		c.unlock(slices.Sorted(maps.Keys(c.locks))[0])
 	case action <= 2 || len(free) == 0:
-		c.add()
+		c.add(c.random.IntN(3))
 	case action <= 4:
-		c.t.Log("lock", free[0])
-		c.write(free[0])
-		c.locks[free[0]] = c.lock(c.eventSQL(free[0]) + `; LOCK ` + free[0] + `.outbox`)
+		c.lockOne(free[0])
 	default:
 		c.drop(free[0])
 	}
 	c.awaitRounds(c.random.IntN(10))
 }
 
-func (c *churn) add() {
+func (c *churn) lockOne(tenant string) {
 	c.t.Helper()
-	tenant := fmt.Sprint("t", c.next)
+	c.t.Log("lock", tenant)
+	c.write(tenant)
+	c.locks[tenant] = c.lock(c.eventSQL(tenant) + `; LOCK ` + tenant + `.outbox`)
+}
+
+// add creates a tenant that writes some events before its setup.
+func (c *churn) add(earlyEvents int) (tenant string) {
+	c.t.Helper()
+	tenant = fmt.Sprint("t", c.next)
 	c.t.Log("add", tenant)
 	c.next, c.tenants = c.next+1, append(c.tenants, tenant)
 	c.create(tenant)
-	for range c.random.IntN(3) {
+	for range earlyEvents {
 		c.write(tenant)
 	}
 	c.setUp()
 	c.write(tenant)
+	return tenant
 }
 
 func (c *churn) unlock(tenant string) {

@@ -82,7 +82,7 @@ func (s *Session) join(ctx context.Context) error {
 }
 
 func (s *Session) track(ctx context.Context, rows []progress.Row) error {
-	described, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, oidsOf(rows))
+	described, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, progress.OIDs(rows))
 	if err != nil {
 		return err
 	}
@@ -104,13 +104,6 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 		}
 	}
 	return nil
-}
-
-func oidsOf(rows []progress.Row) (oids []uint32) {
-	for _, r := range rows {
-		oids = append(oids, r.OID)
-	}
-	return oids
 }
 
 // sorted returns the tracked tables in a fixed order.

@@ -202,7 +202,7 @@ func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 	}
 	var published map[uint32]string
 	err = query.Pinned(ctx, conn, func(ctx context.Context) (err error) {
-		published, err = publications(ctx, conn, oidsOf(rows))
+		published, err = publications(ctx, conn, progress.OIDs(rows))
 		return err
 	})
 	if err != nil {

@@ -84,11 +84,11 @@ func (s *Session) trackable(rows []progress.Row) []progress.Row {
 // suspect returns why the slot may lack rows that follow the checkpoint. moved says that it is
 // beyond the stored limit. It must run in a transaction.
 func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
-	described, err := cursor.DescribeAll(ctx, conn, c.Position, oidsOf(rows))
+	described, err := cursor.DescribeAll(ctx, conn, c.Position, progress.OIDs(rows))
 	if err != nil {
 		return "", err
 	}
-	published, err := publications(ctx, conn, oidsOf(rows))
+	published, err := publications(ctx, conn, progress.OIDs(rows))
 	if err != nil {
 		return "", err
 	}
