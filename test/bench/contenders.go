@@ -185,10 +185,24 @@ func (l *lab) distantBroker() []contender {
 	return list
 }
 
-func distantDatabase(relay func(*lab) contender) func(*lab) []contender {
+// distantDatabase runs the baseline, which gets args, over the same proxies.
+func distantDatabase(relay func(*lab) contender, args ...string) func(*lab) []contender {
 	return func(l *lab) []contender {
-		return []contender{relay(l), relay(l).databaseAt(0), relay(l).databaseAt(near)}
+		list := []contender{relay(l), relay(l).databaseAt(0)}
+		for _, roundTrip := range []time.Duration{near, far} {
+			for _, c := range l.withBaseline(relay(l), args...) {
+				list = append(list, c.databaseAt(roundTrip))
+			}
+		}
+		return list
 	}
+}
+
+func distantDatabaseGoals(name string) (goals []goal) {
+	for _, roundTrip := range []time.Duration{near, far} {
+		goals = append(goals, faster(delayed(name, roundTrip), delayed(nameBaseline, roundTrip), 1))
+	}
+	return goals
 }
 
 // live are the contenders of every latency comparison.

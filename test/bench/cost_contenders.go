@@ -41,7 +41,11 @@ func (l *lab) defaultDebezium() []contender {
 }
 
 func (l *lab) payers() []contender {
-	return slices.Concat(inEachMode(nameRelay, l.relay), []contender{{name: nameNoRelay}}, l.defaultDebezium())
+	relays := inEachMode(nameRelay, l.relay)
+	if l.baseline != "" {
+		relays = append(relays, inEachMode(nameBaseline, l.baseline)...)
+	}
+	return slices.Concat(relays, []contender{{name: nameNoRelay}}, l.defaultDebezium())
 }
 
 func (l *lab) idlers() []contender {
