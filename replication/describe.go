@@ -56,19 +56,6 @@ func (s *Stream) describe(ctx context.Context, rel *schema.Relation) error {
 	return NewTypes(s.sql).Describe(ctx, rel)
 }
 
-// dial opens the ordinary connection again if it was given up.
-func (s *Stream) dial(ctx context.Context) (err error) {
-	if s.sql == nil {
-		s.sql, err = s.cfg.Dial(ctx)
-	}
-	return err
-}
-
-func (s *Stream) closeSQL() {
-	CloseSQL(s.sql) //nolint:errcheck // nothing depends on it
-	s.sql = nil
-}
-
 // describeColumns completes the columns that rel has.
 func describeColumns(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) error {
 	found := make(map[string]Attribute)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
 )
 
 // TestStandbyThatIsAwaitedEndsNoRelay: while a standby of synchronized_standby_slots is away, PostgreSQL warns of it, and
@@ -15,11 +17,11 @@ func TestStandbyThatIsAwaitedEndsNoRelay(t *testing.T) {
 		"22023": `replication slot "standby" specified in parameter "synchronized_standby_slots" does not exist`,
 	} {
 		var told string
-		s := &Stream{slot: "s", standbyBehind: func(_, message string) { told = message }}
-		if err := s.handle(&pgproto3.NoticeResponse{Code: code, Message: message}, nil); err != nil || told != message {
+		s := &Stream{slot: "s", observer: streamwatch.Discard{}, standbyBehind: func(_, message string) { told = message }}
+		if err := s.handle(t.Context(), t.Context(), &pgproto3.NoticeResponse{Code: code, Message: message}, nil); err != nil || told != message {
 			t.Errorf("warning %s: %v, told %q", code, err, told)
 		}
-		if err := s.handle(&pgproto3.ErrorResponse{Code: code, Message: message}, nil); ClassOf(err) != Transient || Reason(err) != "standby" {
+		if err := s.handle(t.Context(), t.Context(), &pgproto3.ErrorResponse{Code: code, Message: message}, nil); ClassOf(err) != Transient || Reason(err) != "standby" {
 			t.Errorf("error %s: class %d, reason %s", code, ClassOf(err), Reason(err))
 		}
 	}

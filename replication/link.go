@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
 )
 
 // Link is a replication connection that does not stream yet.
@@ -21,6 +22,11 @@ type Link struct {
 	conn *pgconn.PgConn
 	wire *wire
 	pid  int32
+
+	// Set by Start.
+	walsender walsender
+	lease     lease
+	feedback  *feedback
 }
 
 // Connect opens a Link.
@@ -60,29 +66,52 @@ func (l *Link) Start(ctx context.Context, from pglogrepl.LSN) error {
 	if err := pgsession.PrepareToStream(ctx, l.conn); err != nil {
 		return err
 	}
+	var err error
+	if l.walsender, err = l.configureWalsender(ctx); err != nil {
+		return fmt.Errorf("set wal_sender_timeout for slot %q: %w", l.cfg.Slot, err)
+	}
 	arguments := []string{"proto_version '1'", "publication_names " + Literal(Quote(l.cfg.Publication))}
 	if l.cfg.Messages.Enabled() {
 		arguments = append(arguments, "messages 'true'")
 	}
-	err := pglogrepl.StartReplication(ctx, l.conn, Quote(l.cfg.Slot), from, pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: arguments})
+	err = pglogrepl.StartReplication(ctx, l.conn, Quote(l.cfg.Slot), from, pglogrepl.StartReplicationOptions{Mode: pglogrepl.LogicalReplication, PluginArgs: arguments})
 	if err != nil {
 		return fmt.Errorf("start replication on slot %q: %w", l.cfg.Slot, err)
 	}
+	l.lease = newLease(l.walsender.timeout, l.walsender.server.clock)
+	l.feedback = startFeedback(l.conn.Conn(), l.statusInterval())
 	return nil
 }
 
+func (l *Link) statusInterval() time.Duration {
+	return max(time.Millisecond, min(l.cfg.StatusInterval, l.lease.share(updateShare), l.cfg.Silence/10))
+}
+
 // Stream hands the Link over to a Stream, once it is started. start is where the slot
-// stood then, and sql a connection for Describe, which goes over too. patience is the
-// server's wal_sender_timeout, or 0: in the middle of a transaction the position does not
-// move, and what the server asks for stands behind the rows that are not read yet.
+// stood then, and sql a connection for Describe, which goes over too. The duration is
+// ignored: Start has read wal_sender_timeout itself.
 // standbyBehind is told, again while it lasts, that the server holds events back until a
 // standby has them, as synchronized_standby_slots (17 and later) wants it.
-func (l *Link) Stream(sql *pgx.Conn, start Position, patience time.Duration, standbyBehind func(slot, message string)) *Stream {
-	interval := l.cfg.StatusInterval
-	if patience > 0 {
-		interval = min(interval, patience/3)
+func (l *Link) Stream(sql *pgx.Conn, start Position, _ time.Duration, standbyBehind func(slot, message string)) *Stream {
+	return &Stream{
+		cfg:           &l.cfg,
+		conn:          l.conn,
+		pid:           l.pid,
+		application:   l.walsender.application,
+		wire:          l.wire,
+		feedback:      l.feedback,
+		standbyBehind: standbyBehind,
+		observer:      streamwatch.Discard{},
+		slot:          l.cfg.Slot,
+		interval:      l.statusInterval(),
+		start:         start,
+		sql:           sql,
+		server:        l.walsender.server,
+		contact:       contact{probeSQL: probeSQL(l.cfg.Slot, l.pid), probedAt: l.walsender.server.clock.local, paused: true},
+		lease:         l.lease,
+		ledger:        ledger{confirmed: start.Last},
+		received:      start.Confirmed,
 	}
-	return &Stream{cfg: &l.cfg, conn: l.conn, sql: sql, wire: l.wire, standbyBehind: standbyBehind, slot: l.cfg.Slot, interval: interval, start: start, received: start.Confirmed, ledger: ledger{confirmed: start.Last}}
 }
 
 // Close gives the connection back. A nil Link is closed already.
@@ -90,6 +119,7 @@ func (l *Link) Close() {
 	if l == nil {
 		return
 	}
+	l.feedback.stop()
 	// It does not heed a caller's context, which may be the reason for closing.
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

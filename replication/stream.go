@@ -6,12 +6,14 @@
 // not grow with the size of a transaction. What comes before the stream is package
 // start's.
 //
-// One goroutine owns a Stream: it reads, and it writes the standby status
-// updates, because a replication connection must not be shared. The bytes that a
+// A transaction reaches the Handler only once other connections can see it.
+//
+// One goroutine owns a Stream: it reads, and it confirms positions. The bytes that a
 // Handler is given alias the receive buffer and are valid only during the call.
 package replication
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,6 +26,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
 )
 
 const (
@@ -34,8 +38,6 @@ const (
 	// behindAfter is how old a transaction may be when the server sends it before
 	// the reader counts as behind: far more than a live one takes.
 	behindAfter = 50 * time.Millisecond
-	// writeTimeout bounds a status update; 34 bytes wait only on a dead connection.
-	writeTimeout = 5 * time.Second
 )
 
 // Stream is a running replication stream. Its methods must be called from one
@@ -43,34 +45,52 @@ const (
 type Stream struct {
 	cfg           *Config
 	conn          *pgconn.PgConn
-	sql           *pgx.Conn // for Describe
+	pid           int32  // of the walsender
+	application   string // its application_name
 	wire          *wire
+	feedback      *feedback
 	standbyBehind func(slot, message string)
+	observer      streamwatch.Observer
 	slot          string
-	interval      time.Duration
+	interval      time.Duration // between status updates
 	start         Position
+
+	sql        *pgx.Conn // nil after it was lost
+	sameServer *pgx.Conn // the last one that was found to reach the stream's server
+	redial     redial
+	server     serverState
+	contact    contact
+	lease      lease
+	gate       gate
 
 	dec      Decoder
 	ledger   ledger
 	received pglogrepl.LSN // highest position seen on this connection
 	sent     pglogrepl.LSN // flush position of the last status
-	sentAt   time.Time
-	pinged   bool      // asked for a sign since data last arrived
-	lookedAt time.Time // when the server was last looked at from outside
-	idle     bool      // it was idle then, and silent
+	tickedAt time.Time
 }
 
 // Position returns the history that is read, and the confirmed position from
 // which the stream started.
 func (s *Stream) Position() Position { return s.start }
 
-// LastReceived is when the server last sent anything.
+// LastReceived is when the server last sent anything or, while the stream is not
+// being read, was found to have the session still.
 func (s *Stream) LastReceived() time.Time { return s.wire.lastData() }
 
 // Run reads until stop is done and the last transaction is complete (nil), ctx
 // is done (its cause), the connection is lost, or the Handler returns an error.
 // After nil the stream is still open: see Wait and Finish.
 func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
+	if s.gate.abandoned {
+		return errStoppedWhileHolding
+	}
+	if observer, ok := h.(streamwatch.Observer); ok {
+		s.observer = observer
+	}
+	if err := s.checkContact(ctx); err != nil { // the stream may have been started long ago
+		return err
+	}
 	s.wire.wait = h.Flush
 	defer func() { s.wire.wait = nil }()
 	// A blocked read ends when its deadline is moved into the past.
@@ -91,8 +111,11 @@ func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
 				return nil
 			}
 			var err error
-			if due, err = s.receive(h); err == nil && resting && !due {
+			if due, err = s.receive(ctx, stop, h); err == nil && resting && !due {
 				resting, err = false, s.arm(false)
+			}
+			if s.gate.abandoned { // the Handler has seen nothing of that transaction
+				return nil
 			}
 			if err != nil {
 				return err
@@ -125,7 +148,7 @@ func after(ctx context.Context, f func()) (release func()) {
 func (s *Stream) arm(resting bool) error {
 	next := tickEvery
 	if resting {
-		next = max(next, min(s.interval, s.cfg.Silence)/10)
+		next = max(next, s.interval)
 	}
 	if err := s.conn.Conn().SetReadDeadline(time.Now().Add(next)); err != nil {
 		return fmt.Errorf("read from slot %q: %w", s.slot, err)
@@ -136,31 +159,34 @@ func (s *Stream) arm(resting bool) error {
 // receive handles one message, or reports that the next tick is due. It reads
 // past pgconn, whose own method starts another goroutine that reads from the
 // connection when there is an error.
-func (s *Stream) receive(h Handler) (due bool, err error) {
+func (s *Stream) receive(ctx, stop context.Context, h Handler) (due bool, err error) {
 	msg, err := s.conn.Frontend().Receive()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return true, nil
 	}
 	if tooLong, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok { // errors.As would allocate for each message
-		return false, s.refuseLong(tooLong.ActualBodyLen)
+		return false, cmp.Or(s.openEmpty(h), s.refuseLong(tooLong.ActualBodyLen))
 	}
 	if err != nil {
-		return false, fmt.Errorf("read from slot %q: %w", s.slot, err)
+		return false, s.lost(fmt.Errorf("read from slot %q: %w", s.slot, err))
 	}
-	s.pinged = false
-	return false, s.handle(msg, h)
+	return false, s.handle(ctx, stop, msg, h)
 }
 
-func (s *Stream) handle(msg pgproto3.BackendMessage, h Handler) error {
+func (s *Stream) handle(ctx, stop context.Context, msg pgproto3.BackendMessage, h Handler) error {
 	switch m := msg.(type) {
 	case *pgproto3.CopyData:
-		return s.copyData(m.Data, h)
+		return s.copyData(ctx, stop, m.Data, h)
 	case *pgproto3.ErrorResponse:
-		return s.serverError(pgconn.ErrorResponseToPgError(m))
+		err := cmp.Or(s.openEmpty(h), s.serverError(pgconn.ErrorResponseToPgError(m)))
+		if ClassOf(err) == Human { // no other relay gets past it either, so earlier events may still be sent
+			return err
+		}
+		return s.lost(err)
 	case *pgproto3.NoticeResponse:
 		return s.notice(m)
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete, *pgproto3.ReadyForQuery:
-		return ErrStreamEnded
+		return s.lost(ErrStreamEnded)
 	}
 	return nil // ParameterStatus and the like
 }
@@ -168,41 +194,63 @@ func (s *Stream) handle(msg pgproto3.BackendMessage, h Handler) error {
 const (
 	xlogHeader = 1 + 8 + 8 + 8 // 'w', start, end, time
 	keepalive  = 1 + 8 + 8 + 1 // 'k', end, time, reply requested
+	beginSize  = 1 + 8 + 8 + 4 // 'B', commit position, commit time, xid
 )
 
-func (s *Stream) copyData(data []byte, h Handler) error {
+func (s *Stream) copyData(ctx, stop context.Context, data []byte, h Handler) error {
 	switch {
 	case len(data) > xlogHeader && data[0] == pglogrepl.XLogDataByteID:
 		s.received = max(s.received, pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])))
 		s.dec.sent = binary.BigEndian.Uint64(data[17:])
-		if err := s.checkRowSize(data[xlogHeader:]); err != nil {
-			return err
-		}
-		err := s.dec.Decode(data[xlogHeader:], h)
-		s.wire.behind = s.dec.age(s.dec.begin.CommitTime) > behindAfter
-		s.wire.pulse.note(s.dec.begin.CommitTime)
-		if _, malformed := errors.AsType[*MalformedError](err); malformed {
-			return human("protocol", fmt.Errorf("read from slot %q near %s: %w", s.slot, s.received, err))
-		}
-		if err == nil {
-			s.ledger.note(data[xlogHeader:])
-		}
-		return err
+		s.lease.data(s.dec.sent)
+		return s.message(ctx, stop, data[xlogHeader:], h)
 	case len(data) == keepalive && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
-		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), data[keepalive-1] != 0, h)
+		reply := data[keepalive-1] != 0
+		s.lease.keepalive(binary.BigEndian.Uint64(data[9:]), reply)
+		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), reply, h)
 	}
 	return human("protocol", fmt.Errorf("read from slot %q: invalid replication protocol message of %d bytes after %s", s.slot, len(data), s.received))
 }
 
+// message handles a message of pgoutput. A Begin waits for the next one; see admit.
+func (s *Stream) message(ctx, stop context.Context, msg []byte, h Handler) error {
+	if err := s.admit(ctx, stop, msg[0], h); err != nil {
+		return err
+	}
+	if msg[0] == 'B' && len(msg) == beginSize {
+		s.gate.begin = append(s.gate.begin, msg...)
+		return nil
+	}
+	if err := s.checkRowSize(msg); err != nil {
+		return err
+	}
+	return s.decode(msg, h)
+}
+
+func (s *Stream) decode(msg []byte, h Handler) error {
+	err := s.dec.Decode(msg, h)
+	s.wire.behind = s.dec.age(s.dec.begin.CommitTime) > behindAfter
+	s.wire.pulse.note(s.dec.begin.CommitTime)
+	if _, malformed := errors.AsType[*MalformedError](err); malformed {
+		return human("protocol", fmt.Errorf("read from slot %q near %s: %w", s.slot, s.received, err))
+	}
+	if err == nil {
+		s.ledger.note(msg)
+	}
+	return err
+}
+
 func (s *Stream) keepalive(end pglogrepl.LSN, reply bool, h Handler) error {
 	s.received = max(s.received, end)
-	if err := h.Keepalive(end); err != nil {
-		return err
+	if len(s.gate.begin) == 0 { // otherwise the Handler does not know that a transaction is open
+		if err := h.Keepalive(end); err != nil {
+			return err
+		}
 	}
 	if !reply {
 		return nil
 	}
-	return s.status(h.Confirmed(), false)
+	return s.status(h.Confirmed())
 }
 
 // serverError explains an error in the middle of the stream.
@@ -250,46 +298,34 @@ func overHole(slot string) string {
 		"Otherwise, drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nUnless slot recovery is on, then resend the table's rows by starting once with:\n\t-snapshot.mode when_needed", Literal(slot))
 }
 
-// tick sends a status if the position moved or the interval has passed, watches
-// over a silent server, and lets the Handler do what it does in time.
+// tick sends a status if the position moved, watches over the server, and lets the
+// Handler do what it does in time.
 func (s *Stream) tick(ctx context.Context, h Handler) error {
+	if err := s.checkContact(ctx); err != nil {
+		return err
+	}
+	s.tickedAt = time.Now()
+	s.tickGate()
 	if err := h.Tick(); err != nil {
 		return err
 	}
-	now := time.Now()
-	silent := now.Sub(s.wire.lastData())
-	if err := s.checkSilence(ctx, silent); err != nil {
-		return err
-	}
-	confirmed := h.Confirmed()
-	ping := silent >= s.cfg.Silence/2 && !s.pinged
-	if ping || confirmed > s.sent || now.Sub(s.sentAt) >= s.interval {
-		s.pinged = s.pinged || ping
-		return s.status(confirmed, ping)
+	if confirmed := h.Confirmed(); confirmed > s.sent || s.feedback.failure() != nil {
+		return s.status(confirmed)
 	}
 	return nil
 }
 
-// status tells the server what is confirmed. The library would replace a zero
-// flush position by the write position and so confirm what was only received;
-// a position above what was received would make the server skip rows. Neither
-// can leave this function.
-func (s *Stream) status(confirmed pglogrepl.LSN, ping bool) error {
+// status tells the server what is confirmed. A position above what was received
+// would make the server skip rows, so it cannot leave this function.
+func (s *Stream) status(confirmed pglogrepl.LSN) error {
 	if confirmed < s.start.Confirmed || confirmed > s.received {
 		return human("protocol", fmt.Errorf("slot %q: refusing to confirm %s, which is outside of what was received (%s to %s)", s.slot, confirmed, s.start.Confirmed, s.received))
 	}
-	if err := s.conn.Conn().SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return fmt.Errorf("confirm %s to slot %q: %w", confirmed, s.slot, err)
-	}
-	err := pglogrepl.SendStandbyStatusUpdate(context.Background(), s.conn, pglogrepl.StandbyStatusUpdate{
-		WALWritePosition: s.received, WALFlushPosition: confirmed, WALApplyPosition: confirmed,
-		ClientTime: time.Now(), ReplyRequested: ping,
-	})
-	if err != nil {
-		return fmt.Errorf("confirm %s to slot %q: %w", confirmed, s.slot, err)
+	if err := s.feedback.send(s.received, confirmed); err != nil {
+		return s.lost(fmt.Errorf("confirm %s to slot %q: %w", confirmed, s.slot, err))
 	}
 	s.ledger.confirm(confirmed)
-	s.sent, s.sentAt = confirmed, time.Now()
+	s.sent = confirmed
 	return nil
 }
 
@@ -299,18 +335,16 @@ func (s *Stream) status(confirmed pglogrepl.LSN, ping bool) error {
 func (s *Stream) Wait(ctx context.Context, room <-chan struct{}, h Handler) error {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
-	defer func() { s.wire.touch(time.Now()) }()
 	for {
+		if err := s.tickWhilePaused(ctx, h); err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
 		select {
 		case <-room:
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-ticker.C:
-			s.wire.touch(time.Now()) // nobody reads, so silence says nothing
-			if err := s.tick(ctx, h); err != nil {
-				return err
-			}
 		}
 	}
 }
@@ -318,7 +352,8 @@ func (s *Stream) Wait(ctx context.Context, room <-chan struct{}, h Handler) erro
 // Finish confirms the Handler's position for the last time and takes leave of
 // the server, so that it has surely arrived. The Stream must be closed after it.
 func (s *Stream) Finish(ctx context.Context, h Handler) error {
-	if err := s.status(h.Confirmed(), false); err != nil {
+	s.feedback.stop()
+	if err := s.status(h.Confirmed()); err != nil {
 		return err
 	}
 	deadline, ok := ctx.Deadline()
@@ -336,63 +371,12 @@ func (s *Stream) Finish(ctx context.Context, h Handler) error {
 
 // Close closes the connection. The server keeps what was confirmed.
 func (s *Stream) Close() error {
-	s.closeSQL()
+	defer s.releaseSQL()
+	s.feedback.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := s.conn.Close(ctx); err != nil {
 		return fmt.Errorf("close the connection to PostgreSQL: %w", err)
 	}
-	return nil
-}
-
-// A server that says nothing for long is dead, or its network is, or it is busy:
-// it decodes a big transaction of other tables, or scans a table of dead rows.
-// Giving a busy one up makes it begin again, perhaps for ever. What tells them
-// apart is a look from outside, over a connection of its own.
-
-const (
-	// silenceLimit is how long the server may be silent before it is looked at. A
-	// stream has asked for a sign at half of it, which an idle server gives at once.
-	silenceLimit = 10 * time.Second
-	// silencePatience times the limit is given up although the look failed too.
-	silencePatience = 3
-	// lookTimeout bounds the look at least, else half of the limit does: the stream
-	// stands meanwhile.
-	lookTimeout = 2 * time.Second
-)
-
-// busy reports whether the process of the server that reads the slot is at work: it waits
-// neither for its client nor for something to do. A role sees its own processes without any grant.
-func (s *Stream) busy(ctx context.Context) (busy bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, max(lookTimeout, s.cfg.Silence/2))
-	defer cancel()
-	conn, err := s.cfg.Dial(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	// WalSenderMain is of type Activity; waiting for WAL or for room to write is Client.
-	err = conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_catalog.pg_stat_activity JOIN pg_catalog.pg_replication_slots ON active_pid = pid
-		WHERE slot_name = $1 AND coalesce(wait_event_type, '') NOT IN ('Client', 'Activity'))`, s.slot).Scan(&busy)
-	return busy, err
-}
-
-// checkSilence returns ErrServerSilent if the server has been silent for too long
-// and is not busy. An idle one may have spoken while it was looked at: what it
-// said has arrived by the next tick.
-func (s *Stream) checkSilence(ctx context.Context, silent time.Duration) error {
-	limit := s.cfg.Silence
-	switch {
-	case silent < limit:
-		s.idle = false
-		return nil
-	case s.idle:
-		return fmt.Errorf("read from slot %q: no data for %s: %w", s.slot, silent.Round(time.Second), ErrServerSilent)
-	case time.Since(s.lookedAt) < limit/2:
-		return nil
-	}
-	busy, err := s.busy(ctx)
-	s.lookedAt = time.Now()
-	s.idle = !busy && (err == nil || silent >= silencePatience*limit)
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -202,6 +203,12 @@ func (s *Session) beginSnapshot(ctx context.Context, f *Facts) error {
 	}
 	if err := replication.BeginReading(ctx, s.sql, s.exported); err != nil {
 		return err
+	}
+	if s.exported != "" {
+		stalled := func(reason error) { s.report.StandbyBehind(s.cfg.Slot, reason.Error()) }
+		if err := visibility.AwaitExported(ctx, s.sql, stalled); err != nil {
+			return err
+		}
 	}
 	at := pglogrepl.LSN(f.Slot.ConfirmedFlushLSN)
 	s.Snapshot = &Snapshot{conn: s.sql, tables: f.outboxes(), lsn: at, chosen: s.cfg.Selection}

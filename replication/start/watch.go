@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -110,12 +110,16 @@ func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
 	if s.Err == nil {
 		s.Facts, s.Err = Read(ctx, w.conn, w.cfg)
 	}
+	var stalled error
+	if s.Err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {
+		stalled, s.Err = visibility.Stalled(ctx, w.conn)
+	}
 	if s.Err != nil {
 		w.close()
 		return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, s.Err)}
 	}
 	s.Tables = newRows(Decide(w.cfg, s.Facts, &Memory{HadSlot: true}))
-	s.HeldBack = errors.Join(w.stall.observe(s.At, s.Facts.failover), s.Facts.replay.stalled())
+	s.HeldBack = errors.Join(w.stall.observe(s.At, s.Facts.failover), s.Facts.replay.stalled(), stalled)
 	return s
 }
 
@@ -134,15 +138,5 @@ func newRows(d Decision) error {
 // SynchronousTrap reports that commits would wait for this relay: its walsender is
 // one of those that synchronous_standby_names names.
 func (f *Facts) SynchronousTrap(application string) bool {
-	names := f.Settings["synchronous_standby_names"]
-	if open := strings.Index(names, "("); open >= 0 { // ANY 1 (a, b)
-		names = strings.TrimSuffix(strings.TrimSpace(names[open+1:]), ")")
-	}
-	for name := range strings.SplitSeq(names, ",") {
-		name = strings.TrimSpace(name)
-		if name == "*" || name != "" && strings.EqualFold(strings.Trim(name, `"`), application) {
-			return true
-		}
-	}
-	return false
+	return visibility.Standbys(f.Settings["synchronous_standby_names"]).Include(application)
 }

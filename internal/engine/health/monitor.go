@@ -135,6 +135,9 @@ func (m *Monitor) Status(c Components) Status {
 	if q != nil {
 		stats = q.Stats()
 	}
+	if stats.Oldest.IsZero() { // held events are newer than queued ones
+		stats.Oldest = c.Source.OldestHeld
+	}
 	s := Status{
 		At:       time.Now(),
 		Session:  session,

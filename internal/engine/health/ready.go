@@ -44,6 +44,8 @@ func (s *Status) readProblem() string {
 		inactive = "not polling"
 	}
 	switch silence := s.age(s.LastReceived); {
+	case s.State == PhaseWaitingForSlot && s.Unreachable != "":
+		return "standby: " + s.Unreachable
 	case s.State == PhaseWaitingForSlot && s.WaitingForPID == 0:
 		return fmt.Sprintf("standby: waiting for the lease of %s, held by %s", s.Slot, s.WaitingForApp)
 	case s.State == PhaseWaitingForSlot:
@@ -59,7 +61,7 @@ func (s *Status) readProblem() string {
 	case silence > maxSilence:
 		return fmt.Sprintf("PostgreSQL has sent nothing for %s", silence.Round(time.Second))
 	}
-	return ""
+	return s.Unreachable
 }
 
 // sendProblem returns why events do not reach Kafka, or "".

@@ -103,6 +103,8 @@ func (r *Relay) Available() error {
 		return nil
 	case status.State != health.PhaseWaitingForSlot:
 		return errors.New(status.NotReady)
+	case status.Unreachable != "":
+		return fmt.Errorf("standby cannot take over: %s", status.Unreachable)
 	case status.Catalog.Tables != "":
 		return fmt.Errorf("standby cannot take over: %s", status.Catalog.Tables)
 	}

@@ -10,7 +10,10 @@ import (
 
 // describer is a running source that adds its own state to a Status. It must be safe
 // for concurrent use.
-type describer interface{ describe(*Status) }
+type describer interface {
+	describe(*Status)
+	MaySend() bool
+}
 
 // view is the latest knowledge about the database. What its pointers refer to is immutable.
 type view struct {
@@ -30,6 +33,7 @@ type view struct {
 	switchBlocked error
 	heldBack      string // why the server waits for a standby
 	heldBackAt    time.Time
+	contactAt     time.Time // when PostgreSQL last responded to the watcher or a standby relay
 }
 
 // board is where sources and watchers publish a view for Status.

@@ -60,6 +60,7 @@ func newReporter(cfg Config, board *board) *reporter {
 // healthy, so it is logged only then.
 func (r *reporter) standBy(leader start.Holder) (changed bool) {
 	r.onStandby(leader.PID, leader.Application)
+	r.board.update(func(v *view) { v.sampled(nil) })
 	if r.leader == nil {
 		r.standbySince = time.Now()
 	}

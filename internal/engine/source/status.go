@@ -27,6 +27,9 @@ type Status struct {
 	UnusedSlot   *SlotUsage   `json:"unused_slot,omitempty"` // polling mode only
 	Recovery     *Recovery    `json:"recovery,omitempty"`    // with slot.recover only
 	Progress     *Progress    `json:"progress,omitempty"`
+
+	Unreachable string    `json:"-"` // why contact with PostgreSQL is lost
+	OldestHeld  time.Time `json:"-"` // commit time of an event that waits for its transaction to be visible
 }
 
 // Switch is a mode switch that has not completed.
@@ -105,6 +108,10 @@ func (m *Manager) Status() Status {
 	if v.reader != nil {
 		v.reader.describe(&s)
 	}
+	if s.HeldBack == "" && v.isHeldBack() {
+		s.HeldBack = heldBackMessage + ": " + v.heldBack
+	}
+	s.Unreachable = errorText(v.unreachable())
 	return s
 }
 
@@ -126,9 +133,6 @@ func (v *view) describePositions(s *Status) {
 		confirmed, received = pglogrepl.LSN(delivery.Confirmed()), pglogrepl.LSN(delivery.Received())
 	}
 	s.ReceivedLSN, s.ConfirmedLSN = received.String(), confirmed.String()
-	if v.isHeldBack() {
-		s.HeldBack = heldBackMessage + ": " + v.heldBack
-	}
 }
 
 func (v *view) describeSlot(s *Status) {

@@ -69,6 +69,7 @@ func (m *Manager) sourceFor(ctx context.Context, session *start.Session, state S
 		walEnd:   session.Facts.End,
 		memory:   &m.memory,
 		report:   m.report,
+		state:    newStreamState(m.cfg.Log),
 	}
 	if action == Stream && !state.SlotRecorded {
 		return s, nil
@@ -99,6 +100,7 @@ type stream struct {
 	untracked bool                // the progress table is unusable
 	memory    *start.Memory
 	report    *reporter
+	state     *streamState
 
 	consumer Consumer
 	endedBy  error // why reading ended before a shutdown
@@ -123,7 +125,7 @@ func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
 		stopTask = background(reading, func(ctx context.Context) { endReading(task(ctx)) })
 	}
 	c.Started(s.logFields)
-	err := s.Stream.Run(ctx, reading, c.Handler)
+	err := s.Stream.Run(ctx, reading, observedHandler{c.Handler, s.state})
 	if stop.Err() == nil {
 		s.endedBy = context.Cause(reading)
 	}
@@ -165,7 +167,8 @@ func (s *stream) Delivered(rel *schema.Relation, values []schema.Datum, commit p
 	return s.progress.Delivered(rel, values, commit)
 }
 
-func (s *stream) MaySend() bool { return true }
+// MaySend is false before the server can have ended the session. That also holds while the session drains.
+func (s *stream) MaySend() bool { return s.state.leased() }
 
 func (s *stream) confirmed() pglogrepl.LSN { return pglogrepl.LSN(s.consumer.Delivery.Confirmed()) }
 
@@ -246,4 +249,5 @@ func (s *stream) Close() {
 func (s *stream) describe(status *Status) {
 	at := s.Position()
 	status.LastReceived, status.SystemID, status.Timeline = s.LastReceived(), at.SystemID, at.Timeline
+	s.state.describe(status)
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -26,19 +28,56 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 		return
 	}
 	m.Close()
-	m.board.update(func(v *view) { *v = view{mode: mode, recovers: v.recovers, recovery: v.recovery} })
+	m.board.update(func(v *view) {
+		*v = view{mode: mode, recovers: v.recovers, recovery: v.recovery, contactAt: time.Now()}
+	})
 	task := m.watchSlot
 	if mode == polling.Polls {
 		task = m.watchTables
 	}
-	m.stopWatching = background(context.WithoutCancel(ctx), task)
+	m.stopWatching = background(context.WithoutCancel(ctx), func(ctx context.Context) {
+		defer background(ctx, m.logContact)()
+		task(ctx)
+	})
 }
 
 func (m *Manager) watchTables(ctx context.Context) {
 	defer background(ctx, m.watchUnusedSlot)()
-	polling.Watch(ctx, *m.cfg.Polling, sampleInterval, func(sample polling.Sample) {
-		m.board.update(func(v *view) { v.tableSample = &sample })
+	// Between samples, the watcher's connection also serves to look for stalled commits.
+	var conn *pgx.Conn
+	config := *m.cfg.Polling
+	config.Dial = func(ctx context.Context) (_ *pgx.Conn, err error) {
+		conn, err = m.cfg.Polling.Dial(ctx)
+		return conn, err
+	}
+	polling.Watch(ctx, config, sampleInterval, func(sample polling.Sample) {
+		m.board.update(func(v *view) {
+			v.tableSample = &sample
+			v.sampled(sample.Err)
+		})
+		if sample.Err == nil {
+			m.trackStalledCommits(ctx, conn)
+		}
 	})
+}
+
+// trackStalledCommits reports when the poller's own commits start or stop waiting for a standby.
+func (m *Manager) trackStalledCommits(ctx context.Context, conn *pgx.Conn) {
+	ctx, cancel := context.WithTimeout(ctx, sampleInterval)
+	defer cancel()
+	switch stall, err := visibility.Stalled(ctx, conn); {
+	case err != nil:
+		m.cfg.Log.Debug().Err(err).Msg("cannot look for stalled commits")
+	case stall != nil:
+		m.report.StandbyBehind(m.cfg.Replication.Slot, stall.Error())
+	default:
+		m.report.standbyCaughtUp()
+	}
+}
+
+func (r *reporter) standbyCaughtUp() {
+	r.board.update(func(v *view) { v.heldBackAt = time.Time{} })
+	r.heldBackLog.Recovered()
 }
 
 // watchUnusedSlot reports a slot that exists in polling mode, because it fills the disk.
@@ -79,7 +118,10 @@ type slotWatcher struct {
 }
 
 func (w *slotWatcher) observe(sample start.Sample) {
-	w.report.board.update(func(v *view) { v.slotSample = &sample })
+	w.report.board.update(func(v *view) {
+		v.slotSample = &sample
+		v.sampled(sample.Err)
+	})
 	v := w.report.board.read()
 	w.trackHeldBack(&v)
 	w.yieldToShutdown(&v)
@@ -99,11 +141,10 @@ func (w *slotWatcher) observe(sample start.Sample) {
 // trackHeldBack reports when PostgreSQL starts or stops withholding events for a standby.
 func (w *slotWatcher) trackHeldBack(v *view) {
 	switch sample := v.slotSample; {
-	case sample.HeldBack != nil && v.reader != nil:
+	case sample.HeldBack != nil && (v.reader != nil || errors.As(sample.HeldBack, new(*visibility.Stall))):
 		w.report.StandbyBehind(w.cfg.Replication.Slot, sample.HeldBack.Error())
 	case sample.Err == nil && sample.HeldBack == nil && sample.At.After(v.heldBackAt):
-		w.report.board.update(func(v *view) { v.heldBackAt = time.Time{} })
-		w.report.heldBackLog.Recovered()
+		w.report.standbyCaughtUp()
 	}
 }
 

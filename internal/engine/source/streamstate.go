@@ -1,0 +1,73 @@
+package source
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// streamState is what a replication.Stream has reported about itself. It is safe for concurrent use.
+type streamState struct {
+	leasedUntil  atomic.Pointer[time.Time] // nil before the stream runs
+	hold         atomic.Pointer[hold]      // nil unless events wait for their transaction
+	holdLog      *logging.Repeated
+	uncheckedLog *logging.Repeated
+}
+
+type hold struct {
+	committed time.Time
+	reason    error
+}
+
+var _ streamwatch.Observer = (*streamState)(nil)
+
+// observedHandler makes a stream report to a streamState.
+type observedHandler struct {
+	replication.Handler
+	*streamState
+}
+
+func newStreamState(log zerolog.Logger) *streamState {
+	return &streamState{
+		holdLog: logging.NewRepeated(log, "events are held back until their transaction is visible", "the held transaction is visible"),
+		uncheckedLog: logging.NewRepeated(log, "events are sent without waiting for their transaction to be visible",
+			"events wait for their transaction to be visible again"),
+	}
+}
+
+func (s *streamState) Leased(until time.Time) { s.leasedUntil.Store(&until) }
+
+func (s *streamState) Holding(committed time.Time, reason error) {
+	if reason == nil {
+		s.hold.Store(nil)
+		s.holdLog.Recovered()
+		return
+	}
+	s.hold.Store(&hold{committed: committed, reason: reason})
+	s.holdLog.Failed(reason)
+}
+
+func (s *streamState) Unchecked(reason error) {
+	if reason == nil {
+		s.uncheckedLog.Recovered()
+		return
+	}
+	s.uncheckedLog.Failed(reason)
+}
+
+// leased reports whether no other relay can have the slot. Before the stream runs, there is nothing to send.
+func (s *streamState) leased() bool {
+	until := s.leasedUntil.Load()
+	return until == nil || time.Now().Before(*until)
+}
+
+func (s *streamState) describe(status *Status) {
+	if h := s.hold.Load(); h != nil {
+		status.HeldBack, status.OldestHeld = "events are held back: "+h.reason.Error(), h.committed
+	}
+}

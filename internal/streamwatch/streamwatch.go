@@ -1,0 +1,31 @@
+// Package streamwatch lets the engine follow the state of a replication.Stream, which is not part
+// of the public API.
+package streamwatch
+
+import "time"
+
+// Observer is an optional interface of the Handler that a Stream runs. Its methods are called from
+// the Stream's goroutine, and may repeat their last arguments.
+type Observer interface {
+	// Leased reports until when the server will not end the session for a timeout. After that
+	// time, another relay may hold the slot. A later call can extend the lease, even an expired one.
+	Leased(until time.Time)
+	// Holding reports that events have been waiting for their transaction to become visible,
+	// and when it was committed. A nil reason ends the report.
+	Holding(committed time.Time, reason error)
+	// Unchecked reports that events are passed on although their transaction may not be visible.
+	// A nil reason ends the report.
+	Unchecked(reason error)
+}
+
+// Discard is the Observer that ignores everything.
+type Discard struct{}
+
+// Leased implements Observer.
+func (Discard) Leased(time.Time) {}
+
+// Holding implements Observer.
+func (Discard) Holding(time.Time, error) {}
+
+// Unchecked implements Observer.
+func (Discard) Unchecked(error) {}

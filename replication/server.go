@@ -1,0 +1,81 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/visibility"
+)
+
+// serverState is what a stream knows about its server.
+type serverState struct {
+	started  string // of the postmaster; tells apart even a primary and its copies
+	clock    serverClock
+	standbys visibility.Standbys
+}
+
+// serverStateSQL has the first columns of a query. Their text depends on no setting.
+const serverStateSQL = `extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text,
+	(extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::int8, ` + visibility.StandbysSQL
+
+// parseServerState reads the row of a query that began at the given time, and returns its further columns.
+func parseServerState(row [][]byte, began time.Time) (serverState, [][]byte, error) {
+	micros, err := strconv.ParseInt(string(row[1]), 10, 64)
+	return serverState{
+		started:  string(row[0]),
+		clock:    serverClock{local: began, server: time.UnixMicro(micros)},
+		standbys: visibility.Standbys(row[2]),
+	}, row[3:], err
+}
+
+// walsender is the server's side of a Link, as it was just before the stream started.
+type walsender struct {
+	server      serverState
+	application string        // as the server has it, which may be truncated or changed by a proxy
+	timeout     time.Duration // wal_sender_timeout; 0 is none
+}
+
+// walsenderSQL sets wal_sender_timeout for the session, so that a reload cannot change it. It keeps a
+// value that was set for the role, the database or the connection, and a shorter one of the server.
+var walsenderSQL = fmt.Sprintf(`SELECT %[1]s, pg_catalog.current_setting('application_name'), timeout,
+		pg_catalog.set_config('wal_sender_timeout', timeout, false)
+	FROM (SELECT CASE WHEN source IN ('database', 'user', 'database user', 'client', 'session') OR setting::int BETWEEN 1 AND %[2]d
+		THEN setting ELSE '%[2]d' END FROM pg_catalog.pg_settings WHERE name = 'wal_sender_timeout') chosen (timeout)`,
+	serverStateSQL, senderTimeout.Milliseconds())
+
+// configureWalsender sets the timeout of the Link's session. It invalidates an exported snapshot.
+func (l *Link) configureWalsender(ctx context.Context) (walsender, error) {
+	began := time.Now()
+	row, err := onlyRow(l.conn.Exec(ctx, walsenderSQL).ReadAll())
+	if err != nil {
+		return walsender{}, err
+	}
+	server, rest, stateErr := parseServerState(row, began)
+	millis, err := strconv.Atoi(string(rest[1]))
+	return walsender{server: server, application: string(rest[0]), timeout: time.Duration(millis) * time.Millisecond}, errors.Join(stateErr, err)
+}
+
+var errOtherServer = errors.New("the SQL connection reaches another server than the replication connection; " +
+	"use an address that always leads to the same one")
+
+// queryServer runs a query that begins with serverStateSQL, and returns its further columns.
+func (s *Stream) queryServer(ctx context.Context, sql string) ([][]byte, error) {
+	row, began, err := s.queryRow(ctx, sql)
+	if err != nil {
+		return nil, err
+	}
+	state, rest, err := parseServerState(row, began)
+	if err != nil {
+		return nil, err
+	}
+	if state.started != s.server.started {
+		s.closeSQL()
+		s.redial.failed(errOtherServer)
+		return nil, errOtherServer
+	}
+	s.server, s.lease.clock, s.sameServer = state, state.clock, s.sql
+	return rest, nil
+}
