@@ -24,6 +24,7 @@ type setup struct {
 	name     string
 	position bool // the outbox has a position column, so the relay can read a gap from it
 	polls    bool
+	sync     bool // commits wait for the standby
 	slot     slotKind
 	options  []string
 }

@@ -48,7 +48,8 @@ func newRig(t *testing.T, s setup) *rig {
 	t.Helper()
 	skipUnlessEnabled(t)
 	t.Parallel()
-	r := &rig{setup: s, cluster: patroni.Start(t, patroni.Config{FailoverSlots: s.slot == failoverSlot}), discarded: map[string]bool{}}
+	config := patroni.Config{FailoverSlots: s.slot == failoverSlot, Synchronous: s.sync}
+	r := &rig{setup: s, cluster: patroni.Start(t, config), discarded: map[string]bool{}}
 	topics := []string{load.Topic(aggregateType)}
 	r.bootstrap, r.broker = kafkatest.NewFake(t, 3, topics)
 	var err error

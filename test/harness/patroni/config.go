@@ -15,6 +15,8 @@ const Database = "postgres"
 type Config struct {
 	// FailoverSlots makes each node synchronize failover slots, and as the primary wait for the other.
 	FailoverSlots bool
+	// Synchronous turns on Patroni's synchronous_mode.
+	Synchronous bool
 }
 
 // Slots is the part of the dynamic configuration that concerns replication slots.

@@ -52,6 +52,12 @@ func (n *Node) awaitStreaming(t testing.TB) {
 	})
 }
 
+// AwaitSynchronous waits until Patroni has recorded this node as the synchronous standby, and so may promote it.
+func (n *Node) AwaitSynchronous(t testing.TB) {
+	t.Helper()
+	Await(t, n.Name+" is synchronous", func(ctx context.Context) error { return n.is(ctx, "/synchronous", "SELECT pg_is_in_recovery()") })
+}
+
 // Crash kills Patroni and every process of PostgreSQL at once, as a power failure would.
 func (n *Node) Crash(t testing.TB) {
 	t.Helper()
