@@ -53,12 +53,12 @@ func parseConnString(text string) (connString, error) {
 			return "", err
 		}
 	}
-	return c, nil
+	return c.withDriverTLS(), nil
 }
 
 func checkParameter(name, value string) error {
 	switch lower := strings.ToLower(name); {
-	case !parameterName.MatchString(name):
+	case !parameterName.MatchString(name) && !isDriverParameter(name):
 		return errSyntax
 	case name == "password" || name == "sslpassword":
 	case urlScheme.MatchString(strings.TrimPrefix(strings.Trim(value, `"`), "jdbc:")):

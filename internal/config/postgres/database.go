@@ -63,6 +63,7 @@ func (d *Database) parse() (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("database.url: %s", parseFailure(err))
 	}
+	dropDriverParameters(config.RuntimeParams)
 	if d.Auth == AuthAWSIAM {
 		if err := checkIAMEndpoint(config); err != nil {
 			return nil, err
