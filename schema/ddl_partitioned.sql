@@ -28,18 +28,22 @@ CREATE TABLE outbox (
     PRIMARY KEY (id, created_at)
 ) PARTITION BY RANGE (created_at);
 
--- Holds rows that fit no other partition, so that the application can still write
--- when a day's partition is missing. It should be empty. Rows in it
--- keep the partition of their day from being created: delete them first, once they
--- are relayed.
-CREATE TABLE outbox_default PARTITION OF outbox DEFAULT;
-
--- Today and the 13 days to come. To create more, use outbox-pruner
--- -partitions.ahead, or run this block again: it skips existing partitions.
+-- The partitions. To create more, use outbox-pruner -partitions.ahead, or run this
+-- block again: it skips existing partitions.
 DO $$
 DECLARE
     day date := (now() AT TIME ZONE 'UTC')::date;
 BEGIN
+    -- Inserts wait while a new partition waits for its lock, as during a pg_dump.
+    SET LOCAL lock_timeout = '2s';
+
+    -- Holds rows that fit no other partition, so that the application can still write
+    -- when a day's partition is missing. It should be empty. Rows in it
+    -- keep the partition of their day from being created: delete them first, once they
+    -- are relayed.
+    CREATE TABLE IF NOT EXISTS outbox_default PARTITION OF outbox DEFAULT;
+
+    -- Today and the 13 days to come.
     FOR i IN 1..14 LOOP
         EXECUTE format('CREATE TABLE IF NOT EXISTS %I PARTITION OF outbox FOR VALUES FROM (%L) TO (%L)',
             'outbox_' || to_char(day, 'YYYYMMDD'), day || ' 00:00:00+00', day + 1 || ' 00:00:00+00');

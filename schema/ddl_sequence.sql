@@ -1,7 +1,8 @@
 -- A number for each event that rises by one within its aggregate, in commit
 -- order, for consumers that must tell an old event from a new one. Send it as a
 -- header: -table.fields.additional.placement=sequence:header
-ALTER TABLE outbox ADD COLUMN sequence bigint;
+-- Inserts wait while the column waits for its lock, so that wait has a limit.
+DO $$ BEGIN SET LOCAL lock_timeout = '2s'; ALTER TABLE outbox ADD COLUMN IF NOT EXISTS sequence bigint; END $$;
 
 -- The last number of each aggregate. A transaction that takes the next one holds
 -- the row until it ends, so the next transaction of the same aggregate waits, and
