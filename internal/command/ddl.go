@@ -6,9 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -28,7 +32,7 @@ func printDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 	case form == settings.DDLMigration && asked.Mistakes != nil && !asked.Mistakes.Missing():
 		return "", asked.Mistakes
 	case form == settings.DDLMigration:
-		sql, err := s.Migration()
+		sql, err := migration(ctx, s)
 		return sql, daemon.Configuration(err)
 	case form == settings.DDLAdopt && s.Relay.Mode != polling.Polls:
 		return "", daemon.Configuration(errors.New("-print-ddl=adopt requires -mode polling; in replication mode, send existing rows with -resend"))
@@ -38,6 +42,26 @@ func printDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 		return schema.DDLPartitioned, nil
 	}
 	return schema.DDL, nil
+}
+
+// migration fits the outboxes of the database that the options name, if it can be reached.
+func migration(ctx context.Context, s *settings.Settings) (string, error) {
+	if !namesDatabase(s) {
+		return s.Migration()
+	}
+	config, err := s.Provision()
+	if err != nil {
+		return "", err
+	}
+	connection, connected := s.Connection(), false
+	sql, err := pgsession.Query(ctx, connection.Dial, inspectTimeout, func(ctx context.Context, conn *pgx.Conn) (string, error) {
+		connected = true
+		return provision.MigrationFor(ctx, conn, config)
+	})
+	if connected {
+		return sql, err
+	}
+	return s.Migration()
 }
 
 // asksForRecoveryDDL reports whether the options name a database in which slot recovery is set up.

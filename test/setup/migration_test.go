@@ -23,3 +23,21 @@ func TestMigrationIsACompleteSetup(t *testing.T) {
 	r.start(command)
 	r.awaitEvents(1, 1)
 }
+
+func TestMigrationOfASecondTenant(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t, newest(t), "")
+	d.command += " -table.include.list a.outbox"
+	d.setUp("", 0)
+	d.startUntilStreaming().Stop(t)
+	d.command += ",b.outbox"
+	d.mustShell(d.command + " -print-ddl=migration" + toPSQL + " -1 -f -")
+	d.write("b.outbox", 1, 2)
+	d.start(d.command)
+	d.awaitEvents(1, 2)
+
+	out, err := d.shell("outbox-relay -slot.name billing -table.include.list billing.outbox -print-ddl=migration" + toPSQL + " -1 -f -")
+	if err == nil || !strings.Contains(out, "belongs to another relay") {
+		t.Errorf("another service's migration joins this relay's publication: %v\n%s", err, out)
+	}
+}

@@ -194,7 +194,7 @@ func TestSetupNeverHidesALostSlot(t *testing.T) {
 			d.write("outbox", 3, 4)
 			d.asAdmin(tt.damage)
 			for range 2 {
-				d.setUp(tt.options, 0, "does not replace a slot")
+				d.setUp(tt.options, 2, "does not replace a slot", "does not exist")
 			}
 			proctest.Launch(t, procs.Config{Args: []string{"-config", d.file}}).MustEnd(t, 3, "does not exist")
 		})
@@ -231,7 +231,7 @@ func TestSetupLocks(t *testing.T) {
 		script := d.command + " -print-ddl" + toPSQL
 		d.setUp("", 0)
 		release := hold(d, "LOCK outbox, outbox_pruner; LOCK outbox_relay IN EXCLUSIVE MODE")
-		d.setUp("", 0, unchanged)
+		d.setUp("", 0, unchanged, "is locked")
 		release()
 		hold(d, "LOCK outbox, outbox_relay IN ROW EXCLUSIVE MODE")
 		d.mustShell(script)
@@ -299,4 +299,17 @@ func TestSetupIndexesALargeTableConcurrently(t *testing.T) {
 	d.exec(`UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'outbox_position_idx'::regclass`) // as after an interrupted build
 	d.setUp("", 0, "concurrently")
 	d.await("there is one valid index", `SELECT FROM pg_index WHERE indrelid = 'outbox'::regclass AND NOT indisprimary HAVING count(*) = 1 AND bool_and(indisvalid)`)
+}
+
+func TestSetupNamesTheAdministratorsURL(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t, newest(t), "")
+	for _, script := range []string{
+		"env -u OUTBOX_RELAY_SETUP_URL " + d.command + " -setup",
+		d.command + " -setup -setup.url " + d.url("nobody", "wrong"),
+	} {
+		if out, err := d.shell(script); err == nil || !strings.Contains(out, "OUTBOX_RELAY_SETUP_URL") || strings.Contains(out, "outbox-relay -setup") {
+			t.Errorf("%s: %v\n%s", script, err, out)
+		}
+	}
 }

@@ -124,7 +124,7 @@ func (r *rig) repair(in report, name string) {
 		switch {
 		case f.Check != "postgresql."+name:
 		case strings.HasPrefix(f.Repair, "outbox-relay "):
-			r.mustShell(f.Repair)
+			r.mustShell(f.Repair + ` || [ $? = 2 ]`) // it reports what the later repairs fix
 		default:
 			r.exec(f.Repair)
 		}

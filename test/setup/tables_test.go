@@ -62,6 +62,6 @@ func TestExistingOutboxWithoutAPosition(t *testing.T) {
 	d.write("outbox", 3, 4)
 	d.dropSlot()
 	d.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
-	d.setUp("", 0, unchanged)
+	d.setUp("", 2, "another program recreated")
 	proctest.Launch(t, procs.Config{Args: []string{"-config", d.file}}).MustEnd(t, 3, "slot")
 }

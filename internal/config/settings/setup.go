@@ -16,6 +16,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // setupOptions are the options of -setup.
@@ -61,15 +62,9 @@ func (s *Settings) Script() ddl.Setup {
 func (s *Settings) Provision() (*provision.Config, error) {
 	r, pruner := &s.Relay, s.prunerDatabase()
 	c := &provision.Config{
-		Script: s.Script(),
-		Filter: r.Replication.Tables,
-		Layout: ddl.Layout{
-			ID:            s.Router.EventID,
-			AggregateType: s.Router.RouteByField,
-			AggregateID:   s.Router.EventKey,
-			Payload:       s.Router.EventPayload,
-			Headers:       s.Router.EventHeaders,
-		},
+		Script:         s.Script(),
+		Filter:         r.Replication.Tables,
+		Layout:         s.layout(),
 		PublishUpdates: r.Replication.PublishUpdates,
 		AddPosition:    r.Mode == polling.Polls || r.Recover,
 		NoRecovery: !r.Recover && s.Set.Source("slot.recover").Kind != options.Default ||
@@ -79,7 +74,11 @@ func (s *Settings) Provision() (*provision.Config, error) {
 		Applications: s.Setup.applications,
 		PrunerState:  install.DefaultState,
 	}
-	var err error
+	routing, err := s.Routing()
+	if err != nil {
+		return nil, err
+	}
+	c.Routable = routing.Routable
 	if text, ok := s.Set.PeerValue("state.table"); ok {
 		if c.PrunerState, err = replication.ParseName(text); err != nil {
 			return nil, fmt.Errorf("state.table: %w", err)
@@ -94,6 +93,35 @@ func (s *Settings) Provision() (*provision.Config, error) {
 		c.Inboxes = append(c.Inboxes, name)
 	}
 	return c, nil
+}
+
+// layout returns the columns that the options expect of an outbox.
+func (s *Settings) layout() ddl.Layout {
+	o := &s.Router
+	needsBytes := func(c schema.Converter) bool { return c.Name == "bytearray" || c.Name == "binary" && c.Delegate == nil }
+	layout := ddl.Layout{
+		ID:            o.EventID,
+		AggregateType: o.RouteByField,
+		AggregateID:   o.EventKey,
+		Payload:       o.EventPayload,
+		Headers:       o.EventHeaders,
+		Timestamp:     o.EventTimestamp,
+		BinaryKey:     needsBytes(o.KeyConverter),
+		BinaryPayload: needsBytes(o.ValueConverter),
+		Integers:      []string{o.EventSchemaVersion},
+	}
+	if o.AdditionalMissing == "ignore" { // the columns are optional, and the application may add them itself
+		return layout
+	}
+	for _, element := range options.SplitList(o.AdditionalPlacement) {
+		column, rest, _ := strings.Cut(element, ":")
+		if place, _, _ := strings.Cut(rest, ":"); strings.EqualFold(strings.TrimSpace(place), "partition") {
+			layout.Integers = append(layout.Integers, strings.TrimSpace(column))
+		} else {
+			layout.Texts = append(layout.Texts, strings.TrimSpace(column))
+		}
+	}
+	return layout
 }
 
 // Migration returns the SQL of -print-ddl=migration.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -31,38 +33,44 @@ func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (change
 	if err != nil {
 		return false, daemon.Configuration(err)
 	}
-	changed, err = provision.Run(ctx, config, replication.Config{
-		Connect:         func() (*pgx.ConnConfig, error) { return admin.Copy(), nil },
-		ApplicationName: postgres.ApplicationName(Program + " -setup"),
-	}, report)
-	switch {
-	case s.Setup.URL == nil && replication.Reason(err) == "auth":
-		return changed, fmt.Errorf("%w; to create the role, set -setup.url to an administrator's connection string", err)
-	case err != nil:
-		return changed, setupError(err)
-	case s.Setup.URL != nil && (s.Database.URL != "" || s.Database.Hostname != ""):
-		s.tryLogin(ctx, report)
+	asAdmin := func() (*pgx.ConnConfig, error) { return admin.Copy(), nil }
+	result, err := provision.Run(ctx, config, replication.Config{Connect: asAdmin, ApplicationName: setupApplication()}, report)
+	if errors.Is(err, provision.ErrLogin) {
+		return false, s.setupLoginError(admin.User, err)
 	}
-	return changed, nil
+	if err == nil {
+		judge := setupJudge{Settings: s, asAdmin: asAdmin, report: report}
+		err = judge.run(ctx, config, result)
+	}
+	if err != nil {
+		return result.Changed, setupError(err)
+	}
+	return result.Changed, nil
 }
 
-// setupError has the exit code of the gravest error, because a retry cannot help while that one stands.
+func setupApplication() string { return postgres.ApplicationName(Program + " -setup") }
+
+// setupLoginError replaces the relay's advice for a rejected role or password, which is to run the setup.
+func (s *Settings) setupLoginError(role string, err error) error {
+	const option = "OUTBOX_RELAY_SETUP_URL (or -setup.url)"
+	rejection, rejected := errors.AsType[*pgconn.PgError](err)
+	switch {
+	case !rejected || rejection.Code != invalidPassword && !strings.Contains(rejection.Message, "does not exist"):
+		return err
+	case s.Setup.URL == nil && replication.Reason(err) == "auth":
+		return daemon.Configuration(fmt.Errorf("set %s to an administrator's connection string; without it, the setup logs in as the relay's role: %w",
+			option, rejection))
+	case s.Setup.URL != nil:
+		return &daemon.ExitError{Code: daemon.Code(err), Err: fmt.Errorf("the setup cannot log in as %s: %w; correct %s", role, rejection, option)}
+	}
+	return err
+}
+
+// setupError has exit code 2 if any error needs the operator, because a retry cannot help while that one stands.
 func setupError(err error) error {
 	code := daemon.Code(err)
 	for _, e := range daemon.Apart(err) {
 		code = max(code, daemon.Code(e))
 	}
-	return &daemon.ExitError{Code: code, Err: fmt.Errorf("the setup is not complete:\n%w", err)}
-}
-
-// tryLogin only warns: the setup may run on a host from which the relay is not allowed to connect.
-func (s *Settings) tryLogin(ctx context.Context, report provision.Reporter) {
-	relay := s.Connection()
-	conn, err := relay.Dial(ctx)
-	if err == nil {
-		err = replication.CloseSQL(conn)
-	}
-	if err != nil {
-		report.Warning("the relay cannot log in from this host, and the setup changes neither pg_hba.conf nor an existing role's password: " + err.Error())
-	}
+	return &daemon.ExitError{Code: min(code, daemon.Config), Err: fmt.Errorf("the setup is not complete:\n%w", err)}
 }

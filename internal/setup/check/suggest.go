@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/shell"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -74,6 +75,7 @@ func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Rela
 	for _, f := range trial.found {
 		if f.Level == Error {
 			f.Check, f.Level, f.Code, f.Message = "suggestion.setup", Warning, 0, "before the suggested command: "+f.Message
+			f.Step = repair.NotBySetup // the -setup of the current options does not replace it
 			n.add(f)
 		}
 	}

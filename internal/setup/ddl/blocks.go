@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -32,27 +32,33 @@ var (
 	unpublishedBlock string
 )
 
+// The conditions for a decision that is already made.
+const (
+	Always = "true"
+	Never  = "false"
+)
+
 // Start says where the relay begins in a table that has no progress row.
 type Start struct {
-	// First means that the relay provably never had a slot. It then polls until it has created one.
-	First bool
+	// FirstIf is an SQL condition: the relay provably never had a slot. It then polls until it has created one.
+	FirstIf string
 	// Adopt sends the existing rows. Otherwise, it sends new rows and what a slot holds.
 	Adopt bool
 }
 
 // Track returns the statement that adds a table's position column and progress row.
 func (s *Setup) Track(name replication.Name, start Start) string {
-	return s.forEach([]replication.Name{name}, s.track(start))
+	return s.forEach([]replication.Name{name}, start.FirstIf, s.track(start))
 }
 
 // ReportSkipped returns a statement that warns about the rows that will not be sent.
 func (s *Setup) ReportSkipped(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, skippedBlock)
+	return s.forEach([]replication.Name{name}, Never, skippedBlock)
 }
 
 // ReportUnpublished is ReportSkipped for a table without a position that was just published.
 func (s *Setup) ReportUnpublished(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, unpublishedBlock)
+	return s.forEach([]replication.Name{name}, Never, unpublishedBlock)
 }
 
 func (s *Setup) track(start Start) string {
@@ -60,16 +66,22 @@ func (s *Setup) track(start Start) string {
 	if start.Adopt {
 		adopt = indent(adoptBlock)
 	}
-	addRow := "$add_row"
-	if start.First {
-		addRow = "$add_first_row"
-	}
-	return strings.NewReplacer("$adopt", adopt, "$add_row", addRow).Replace(trackBlock)
+	return strings.Replace(trackBlock, "$adopt", adopt, 1)
 }
 
-func (s *Setup) addRow(first string) string {
+// IndexIfSmall returns a statement that indexes the position, or warns that the table is too large to do that while writers wait.
+func (s *Setup) IndexIfSmall(name replication.Name) string {
+	return s.forEach([]replication.Name{name}, Never, index("WARNING", "outbox-relay -setup"))
+}
+
+// index returns indexBlock with the level of its message for a large table, and with what completes the setup then.
+func index(level, next string) string {
+	return strings.NewReplacer("$too_large", level, "$next", next).Replace(indexBlock)
+}
+
+func (s *Setup) addRow(firstIf string) string {
 	return strings.TrimSpace(indent(indent(indent(
-		s.store().AddRowSQL(progress.NewRow{Table: "target", Done: "start_after", Drawn: "drawn", First: first})))))
+		s.store().AddRowSQL(progress.NewRow{Table: "target", Done: "start_after", Drawn: "drawn", First: firstIf})))))
 }
 
 func (s *Setup) store() progress.Store {
@@ -80,14 +92,14 @@ func (s *Setup) createTable() string {
 	// The relay matches names case-insensitively, so it would also read a twin in another case.
 	conflict := "lower(schema || '.' || name) = lower(array_to_string(parse_ident(outbox_name), '.'))"
 	if s.Implicit {
-		conflict = fmt.Sprint("likelihood = ", discover.Likely)
+		conflict = fmt.Sprint("likelihood = ", dbstate.Likely)
 	}
-	return strings.NewReplacer("$discover", discover.TablesSQL, "$conflict", conflict).Replace(tableBlock)
+	return strings.NewReplacer("$discover", dbstate.RankedTablesSQL, "$conflict", conflict).Replace(tableBlock)
 }
 
 // forEach returns one statement that runs the blocks for each table. It commits between
 // tables, so that only one is locked at a time.
-func (s *Setup) forEach(tables []replication.Name, blocks ...string) string {
+func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...string) string {
 	names := make([]string, len(tables))
 	for i, name := range tables {
 		names[i] = replication.Literal(name.SQL())
@@ -103,8 +115,7 @@ func (s *Setup) forEach(tables []replication.Name, blocks ...string) string {
 	body := strings.NewReplacer(
 		"$store", replication.Literal(s.Progress.SQL()),
 		"$row", s.store().RowSQL("target"),
-		"$add_row", s.addRow("false"),
-		"$add_first_row", s.addRow("true"),
+		"$add_row", s.addRow(firstIf),
 		"$delete_row", s.store().DeleteHintSQL("target"),
 		"$attribute", replication.Literal(s.Position),
 		"$grantee", replication.Literal(s.Role),

@@ -1,11 +1,16 @@
--- Create the index if it is still missing. This blocks writers, so a large table must use CONCURRENTLY instead.
--- A partitioned table cannot: run this at a quiet time.
-IF NOT EXISTS (SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
-    WHERE indrelid = outbox_name::regclass AND attname = $attribute AND indisvalid AND indpred IS NULL)
-THEN
-    IF pg_relation_size(outbox_name) > pg_size_bytes('64 MB') THEN
-        RAISE EXCEPTION 'column % of % has no valid index', $attribute, outbox_name
-            USING HINT = format('Run: CREATE INDEX CONCURRENTLY ON %s (%I);', outbox_name, $attribute);
+-- Create the index if it is still missing. This blocks writers, so large tables and partitions must use CONCURRENTLY instead.
+DECLARE
+    unindexed regclass[] := ARRAY(SELECT relid FROM (SELECT outbox_name::regclass UNION SELECT relid FROM pg_partition_tree(outbox_name)) t(relid)
+        WHERE NOT EXISTS (SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+            WHERE indrelid = relid AND attname = $attribute AND indisvalid AND indpred IS NULL));
+BEGIN
+    IF outbox_name::regclass <> ALL (unindexed) THEN
+        NULL;
+    ELSIF (SELECT sum(pg_relation_size(t)) FROM unnest(unindexed) t) <= pg_size_bytes('64 MB') THEN
+        EXECUTE format('CREATE INDEX ON %s (%I)', outbox_name, $attribute);
+    ELSE
+        RAISE $too_large 'column % of % has no valid index', $attribute, outbox_name USING HINT = 'Run: ' || (
+            SELECT string_agg(format('CREATE INDEX CONCURRENTLY ON %s (%I);', t, $attribute), ' ') FROM unnest(unindexed) t
+            WHERE pg_relation_filenode(t) IS NOT NULL) || ' Then run $next.';
     END IF;
-    EXECUTE format('CREATE INDEX ON %s (%I)', outbox_name, $attribute);
-END IF;
+END;

@@ -12,7 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -83,7 +83,7 @@ func (s *Setup) SQL() ([]string, error) {
 		perStatement = len(names)
 	}
 	for group := range slices.Chunk(names, perStatement) {
-		statements = append(statements, "-- Set up the outbox. If a lock times out, run the script again.\n"+s.forEach(group, blocks...))
+		statements = append(statements, "-- Set up the outbox. If a lock times out, run the script again.\n"+s.forEach(group, Never, blocks...))
 	}
 	if len(indexes) > 0 {
 		statements = append(statements, "-- A concurrent build waits for older transactions.\nSET lock_timeout = '"+ConcurrentLockTimeout+"';")
@@ -91,7 +91,7 @@ func (s *Setup) SQL() ([]string, error) {
 		statements = append(statements, "-- The remaining statement sets its own timeout.\nRESET lock_timeout;")
 	}
 	for group := range slices.Chunk(names, perStatement) {
-		statements = append(statements, "-- Complete the outbox.\n"+s.forEach(group, skippedBlock, indexBlock))
+		statements = append(statements, "-- Complete the outbox.\n"+s.forEach(group, Never, skippedBlock, index("EXCEPTION", "this script again")))
 	}
 	return statements, nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -27,12 +27,26 @@ const (
 	maxFailures = 5
 )
 
-// Run makes the database match the configuration, and reports whether it changed anything.
-// It does all that it can, and returns what is left as errors.
-func Run(ctx context.Context, c *Config, admin replication.Config, report Reporter) (changed bool, _ error) {
-	r := &runner{config: c, admin: admin, report: report}
+// maxRounds bounds the plans of one run. A new role or table can turn out to need more, such as CONNECT or a policy.
+const maxRounds = 4
+
+// Result is what a run did.
+type Result struct {
+	Changed bool
+	// PrunerIsForeign means that the outbox is pruned by a role that the options do not name.
+	PrunerIsForeign bool
+	// Locked lists the tables that a query would have to wait for.
+	Locked []string
+}
+
+// ErrLogin marks the error of a run that could not connect.
+var ErrLogin = errors.New("the setup cannot log in")
+
+// Run makes the database match the configuration. It does all that it can, and returns what is left as errors.
+func Run(ctx context.Context, c *Config, admin replication.Config, report Reporter) (Result, error) {
+	r := &runner{config: c, admin: admin, report: report, outcomes: map[Change]outcome{}, told: map[string]bool{}}
 	err := r.run(ctx)
-	return r.changed, errors.Join(append(r.errs, err)...)
+	return r.result, errors.Join(append(r.errs, err)...)
 }
 
 type runner struct {
@@ -41,15 +55,26 @@ type runner struct {
 	report Reporter
 	conn   *pgx.Conn
 
-	changed bool
-	errs    []error // that did not stop the run
+	result   Result
+	outcomes map[Change]outcome
+	told     map[string]bool // warnings and notes
+	errs     []error         // that did not stop the run
 }
+
+// outcome is what became of a change in an earlier round.
+type outcome int
+
+const (
+	untried outcome = iota
+	applied
+	denied
+)
 
 func (r *runner) run(ctx context.Context) (err error) {
 	if r.conn, err = r.dial(ctx); err != nil {
-		return err
+		return fmt.Errorf("%w: %w", ErrLogin, err)
 	}
-	defer replication.CloseSQL(r.conn) //nolint:errcheck // every step has committed or failed
+	defer pgsession.Close(r.conn) //nolint:errcheck // every step has committed or failed
 	plan, err := r.plan(ctx)
 	if err != nil {
 		return err
@@ -65,18 +90,51 @@ func (r *runner) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for _, text := range plan.Warnings {
-		r.report.Warning(text)
+	notes := plan.Notes
+	for range maxRounds {
+		r.tell(r.report.Warning, plan.Warnings)
+		steps := r.untried(plan.Steps)
+		if len(steps) == 0 || !r.apply(ctx, steps) {
+			break
+		}
+		if plan, err = r.plan(ctx); err != nil {
+			return err
+		}
+		notes = append(notes, plan.Notes...)
 	}
-	r.apply(ctx, plan.Steps)
-	if r.changed && len(r.errs) == 0 {
-		err = r.verify(ctx)
-	}
-	for _, text := range plan.Notes {
-		r.report.Note(text)
+	r.tell(r.report.Note, notes)
+	r.result.PrunerIsForeign, r.result.Locked = plan.PrunerIsForeign, plan.Locked
+	if len(r.errs) == 0 {
+		err = r.checkComplete(plan)
 	}
 	r.errs = append(r.errs, plan.Problems...)
 	return err
+}
+
+func (r *runner) tell(report func(string), texts []string) {
+	for _, text := range texts {
+		if !r.told[text] {
+			r.told[text] = true
+			report(text)
+		}
+	}
+}
+
+// untried drops the steps that an earlier round has tried in full.
+func (r *runner) untried(steps []*Step) []*Step {
+	return slices.DeleteFunc(slices.Clone(steps), func(step *Step) bool {
+		return len(step.Changes) > 0 && !slices.ContainsFunc(step.Changes, func(c Change) bool { return r.outcomes[c] == untried })
+	})
+}
+
+// checkComplete finds the grants that had no effect, for which PostgreSQL only warns.
+func (r *runner) checkComplete(plan *Plan) error {
+	for _, change := range plan.Changes() {
+		if change.Kind == Grant && r.outcomes[change] == applied {
+			return replication.Configuration.Problem("privilege", "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
+		}
+	}
+	return nil
 }
 
 // dial passes on the warnings that the statements raise.
@@ -110,33 +168,47 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	return NewPlan(r.config, facts)
 }
 
-func (r *runner) apply(ctx context.Context, steps []*Step) {
+// apply reports whether the steps ran without an unexpected failure.
+func (r *runner) apply(ctx context.Context, steps []*Step) bool {
 	failures, done := 0, make(map[*Step]bool)
 	for _, step := range steps {
 		if failures > 0 && !step.ofTable || failures == maxFailures {
-			return
+			return false
 		}
 		if step.after != nil && !done[step.after] {
 			continue
 		}
 		err := r.execute(ctx, step)
 		done[step] = err == nil
-		switch denied := step.ifDenied != nil && hasCode(err, insufficientPrivilege); {
+		r.record(step, err)
+		switch isDenied := step.ifDenied != nil && hasCode(err, insufficientPrivilege); {
 		case err == nil:
-			for _, change := range step.Changes {
-				r.changed = true
-				r.report.Changed(change)
-			}
-		case denied && step.optional:
+		case isDenied && step.optional:
 			r.report.Warning(step.ifDenied.Error())
-		case denied:
+		case isDenied:
 			r.errs = append(r.errs, step.ifDenied)
+		case step.optional && !r.conn.IsClosed():
+			r.report.Warning(fmt.Sprintf("cannot %s: %v", step.purpose(), explain(err)))
 		default:
 			r.errs = append(r.errs, fmt.Errorf("cannot %s: %w", step.purpose(), explain(err)))
 			if failures++; !step.ofTable {
-				return
+				return false
 			}
 		}
+	}
+	return failures == 0
+}
+
+func (r *runner) record(step *Step, err error) {
+	for _, change := range step.Changes {
+		if err != nil {
+			r.outcomes[change] = denied
+			continue
+		}
+		if r.outcomes[change] != applied {
+			r.report.Changed(change)
+		}
+		r.outcomes[change], r.result.Changed = applied, true
 	}
 }
 
@@ -146,7 +218,7 @@ func (r *runner) execute(ctx context.Context, step *Step) error {
 	}
 	// A step may number every row of a table.
 	change := pgsession.Tx{Timeout: pgsession.NoTimeout, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
-	return change.Run(ctx, r.conn, func(ctx context.Context) error {
+	err := change.Run(ctx, r.conn, func(ctx context.Context) error {
 		for _, sql := range step.sql {
 			if _, err := r.conn.Exec(ctx, sql); err != nil {
 				return err
@@ -159,6 +231,11 @@ func (r *runner) execute(ctx context.Context, step *Step) error {
 		}
 		return nil
 	})
+	// Neon passes a password on when the transaction commits, and reports a rejection as an internal error.
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && step.passwords != nil && pg.Code == internalError {
+		pg.Hint = hashedPasswordHint
+	}
+	return err
 }
 
 func (r *runner) executeConcurrently(ctx context.Context, sql string) error {
@@ -170,25 +247,13 @@ func (r *runner) executeConcurrently(ctx context.Context, sql string) error {
 	return errors.Join(err, resetErr)
 }
 
-// verify finds the grants that had no effect, for which PostgreSQL only warns.
-func (r *runner) verify(ctx context.Context) error {
-	plan, err := r.plan(ctx)
-	if err != nil {
-		return err
-	}
-	changes := plan.Changes()
-	if i := slices.IndexFunc(changes, func(c Change) bool { return c.Kind == Grant }); i >= 0 {
-		return replication.Configuration.Problem("privilege", "role %s was not allowed to %s; %s", r.conn.Config().User, changes[i].Text, adminAdvice)
-	}
-	return nil
-}
-
 const adminAdvice = "give -setup.url an administrator who has CREATEROLE and CREATE on the database and the schema, and who owns the existing tables"
 
 // SQLSTATEs.
 const (
 	insufficientPrivilege = "42501"
 	lockNotAvailable      = "55P03"
+	internalError         = "XX000"
 )
 
 func hasCode(err error, code string) bool {

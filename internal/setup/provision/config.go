@@ -1,15 +1,18 @@
 // Package provision makes a database match the relay's configuration.
 //
 // Inspect reads the catalog, and NewPlan, a pure function, lists the steps that are missing.
-// -setup applies that plan, and -print-ddl=migration prints the plan for
-// an empty database. The statements that must decide under a lock are in package ddl.
+// -setup applies plans until none is left, and -print-ddl=migration prints the plan for a database
+// that has at most the outbox. The statements that must decide under a lock are in package ddl.
 package provision
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Config describes the wanted state.
@@ -18,6 +21,8 @@ type Config struct {
 	Script ddl.Setup
 	Filter replication.Filter
 	Layout ddl.Layout // of a new outbox
+	// Routable returns why the relay's options do not fit a table, or nil.
+	Routable func(*schema.Relation) error
 
 	PublishUpdates bool
 	// AddPosition allows a position column to be added to an existing table.
@@ -42,9 +47,47 @@ type Role struct {
 
 func (c *Config) streams() bool { return c.Script.Recover }
 
-// roleNames returns every role that gets a grant.
+// roleNames returns every role that the options name.
 func (c *Config) roleNames() []string {
-	names := append([]string{c.Relay.Name, c.Pruner.Name}, c.Applications...)
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
+	return distinct(append([]string{c.Relay.Name, c.Pruner.Name}, c.Applications...))
+}
+
+// distinct sorts names, and removes duplicates and the empty name.
+func distinct(names []string) []string {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool { return name == "" })
+}
+
+// supportTables returns the tables that the options name besides the outboxes.
+func (c *Config) supportTables() []replication.Name {
+	return append([]replication.Name{c.Script.Progress, c.PrunerState}, c.Inboxes...)
+}
+
+// checkNames rejects what PostgreSQL would truncate, so that nothing is created under another name.
+func (p *planner) checkNames() error {
+	var errs []error
+	check := func(kind string, names ...string) {
+		for _, name := range names {
+			if len(name) > ddl.MaxNameBytes {
+				errs = append(errs, fmt.Errorf("the %s name %q is longer than PostgreSQL's limit of %d bytes; choose a shorter one", kind, name, ddl.MaxNameBytes))
+			}
+		}
+	}
+	check("role", p.roleNames()...)
+	check("column", p.Script.Position)
+	tables := p.supportTables()
+	for _, t := range p.wanted {
+		tables = append(tables, t.Name)
+	}
+	for _, name := range tables {
+		check("schema", name.Schema)
+		check("table", name.Table)
+	}
+	if slices.ContainsFunc(p.wanted, (*table).isNew) {
+		for _, column := range p.Script.Relation(replication.Name{}, p.Layout).Columns {
+			if column.Name != p.Script.Position {
+				check("column", column.Name)
+			}
+		}
+	}
+	return errors.Join(errs...)
 }

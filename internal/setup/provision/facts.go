@@ -2,70 +2,53 @@ package provision
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // Facts is the state of a database.
 type Facts struct {
-	offline bool // assumed, not read
+	offline bool // assumed for a migration, which runs later and perhaps elsewhere
 
-	server           start.Facts // only the version and the settings
-	replicationGroup string      // a managed service's substitute for the attribute REPLICATION
-	roles            map[string]role
-	schemas          map[string]bool
-	held             map[privilege]bool
-	optionalHeld     []bool // for each of install.OptionalGrants; nil if the pruner's role does not exist
+	server   start.Facts // only the version and the settings
+	database string
+	schemas  map[string]bool
 
 	tables   map[replication.Name]*table // the outboxes, and the other tables that the configuration names
 	outboxes []*table
-	similar  []replication.Name // unselected tables that look like an outbox
+	locked   []string
 
-	publication *publication
-	slot        slotState
+	publication *dbstate.Publication
+	slot        dbstate.SlotStatus
 	shardSlots  bool
-	rows        map[uint32]progressRow // by outbox; nil if the current user cannot read them
-	slotRow     *progressRow           // for a relay whose tables have no position
+
+	rows    map[uint32]progress.Registration // by outbox; nil if the current user cannot read them
+	slotRow *progress.Registration           // for a relay whose tables have no position
+	// progressMigrated reports that the progress table has the columns of this release.
+	progressMigrated bool
+
+	accessFacts
+	neighborFacts
+
+	relations []dbstate.Relation // all of the database; only Inspect uses them
 }
 
-type role struct {
-	login       bool
-	replication bool
-	bypassRLS   bool
-}
-
-type publication struct {
-	allTables     bool
-	inserts       bool
-	viaRoot       bool
-	needsIdentity bool // it publishes updates or deletes
-	hadSlot       bool // a relay has recorded that in the comment
-}
-
-type slotState string
-
-const (
-	slotMissing slotState = "missing"
-	slotUsable  slotState = "usable"
-	slotLost    slotState = "lost"
-)
-
-// Inspect reads the state in a fixed number of queries, as any role. It locks no outbox table.
+// Inspect reads the state in a fixed number of queries, as any role. It locks an outbox
+// table only to measure one that is not set up.
 func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 	f := &Facts{}
 	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
-			f.readServer, f.readRoles, f.readPublication, f.readTables, f.readPrivileges, f.readOptionalGrants, f.readProgress,
+			f.readServer, f.readTables, f.readProgress, f.readContents, f.readAccess, f.readNeighbors, f.readLocks,
 		} {
 			if err := read(ctx, conn, c); err != nil {
 				return err
@@ -82,56 +65,59 @@ func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, c *Config) error {
 	f.server.Version = conn.PgConn().ParameterStatus("server_version")
 	var schemas []string
-	err := conn.QueryRow(ctx, `SELECT
+	err := conn.QueryRow(ctx, `SELECT current_database()::text,
 			(SELECT jsonb_object_agg(name, setting) FROM pg_catalog.pg_settings WHERE name IN ('wal_level', 'effective_wal_level')),
 			ARRAY(SELECT nspname::text FROM pg_catalog.pg_namespace),
-			coalesce((SELECT CASE wal_status WHEN 'lost' THEN 'lost' ELSE 'usable' END FROM pg_catalog.pg_replication_slots
-				WHERE slot_name = $1::text AND database = current_database()), 'missing'),
 			EXISTS (SELECT FROM pg_catalog.pg_replication_slots
 				WHERE database = current_database() AND slot_name ~ ('^' || $1::text || '_[0-9]+_of_[0-9]+$'))`, c.Script.Name).
-		Scan(&f.server.Settings, &schemas, &f.slot, &f.shardSlots)
+		Scan(&f.database, &f.server.Settings, &schemas, &f.shardSlots)
+	if err != nil {
+		return err
+	}
 	f.schemas = make(map[string]bool)
 	for _, name := range schemas {
 		f.schemas[name] = true
 	}
+	if f.slot, err = dbstate.ReadSlot(ctx, conn, c.Script.Name); err != nil {
+		return err
+	}
+	f.publication, err = dbstate.ReadPublication(ctx, conn, c.Script.Publication)
 	return err
 }
 
-func (f *Facts) readRoles(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	err := conn.QueryRow(ctx, `SELECT coalesce(to_regrole('rds_replication')::text, '')`).Scan(&f.replicationGroup)
+func (f *Facts) readProgress(ctx context.Context, conn *pgx.Conn, c *Config) error {
+	access, err := progress.ReadAccess(ctx, conn, c.Script.Progress, "")
 	if err != nil {
 		return err
 	}
-	f.roles = make(map[string]role)
-	var name string
-	var r role
-	return replication.EachRow(ctx, conn, []any{&name, &r.login, &r.replication, &r.bypassRLS}, func() error {
-		f.roles[name] = r
-		return nil
-	}, `SELECT rolname::text, rolcanlogin,
-			rolsuper OR rolreplication OR coalesce(pg_has_role(oid, to_regrole(nullif($2, '')), 'MEMBER'), false), rolsuper OR rolbypassrls
-		FROM pg_catalog.pg_roles WHERE rolname = ANY ($1::text[])`, c.roleNames(), f.replicationGroup)
-}
-
-func (f *Facts) readOptionalGrants(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	if _, exists := f.roles[c.Pruner.Name]; !exists {
+	f.progressMigrated = access.Migrated
+	if readable := access.Check(progress.ToRead) == nil; !readable {
 		return nil
 	}
-	var held []string
-	for _, grant := range install.OptionalGrants(c.Pruner.Name) {
-		held = append(held, grant.HeldSQL)
-	}
-	return conn.QueryRow(ctx, "SELECT ARRAY["+strings.Join(held, ", ")+"]").Scan(&f.optionalHeld)
-}
-
-func (f *Facts) readPublication(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	var p publication
-	err := conn.QueryRow(ctx, `SELECT puballtables, pubinsert, pubviaroot, pubupdate OR pubdelete,
-			coalesce(obj_description(oid, 'pg_publication') LIKE 'outbox-relay: read through slot %', false)
-		FROM pg_catalog.pg_publication WHERE pubname = $1`, c.Script.Publication).Scan(&p.allTables, &p.inserts, &p.viaRoot, &p.needsIdentity, &p.hadSlot)
-	if errors.Is(err, pgx.ErrNoRows) {
+	f.rows = map[uint32]progress.Registration{}
+	if !access.Exists {
 		return nil
 	}
-	f.publication = &p
+	rows, err := progress.Registrations(ctx, conn, c.Script.Progress, c.Script.Position)
+	f.trackedByOthers = map[uint32]string{}
+	for _, row := range rows {
+		switch {
+		case row.Relay != c.Script.Name:
+			f.trackedByOthers[row.OID] = row.Relay
+		case row.OfSlot:
+			f.slotRow = &row
+		default:
+			f.rows[row.OID] = row
+		}
+	}
 	return err
 }
+
+// hasRow reports whether the relay tracks a table. After a restore, the row of a dropped table can have another table's OID.
+func (f *Facts) hasRow(oid uint32) bool {
+	row, found := f.rows[oid]
+	return found && !row.Dropped
+}
+
+// hasProgress reports whether the relay has any row in the progress table.
+func (f *Facts) hasProgress() bool { return len(f.rows) > 0 || f.slotRow != nil }

@@ -2,172 +2,156 @@ package provision
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
-	"github.com/outbox-relay/outbox-relay/internal/setup/discover"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// table is a table as the catalog describes it.
+// table is an existing table, or one to create.
 type table struct {
-	replication.Name
-	oid uint32 // 0 if it does not exist yet
+	dbstate.Table
 
-	partitioned bool
-	partition   bool
-	unlogged    bool
-	large       bool // it lacks the index, and is too large to scan while writers wait
-	columns     []string
-	rowSecurity bool
-	exemptOwner string   // the owner, unless row-level security is forced
-	policyRoles []string // that have a policy of their own
-
-	hasPosition  bool
-	sequence     string // of the position column, quoted; "" if it owns none
-	sequenceOID  uint32
-	identity     bool // the position is an identity column, so writers need no privilege on its sequence
-	indexed      bool
-	invalidIndex string   // left behind by an interrupted concurrent build
-	candidates   []string // other columns that could be the position
-
-	published       bool
-	replicaIdentity bool
+	candidates []string           // columns that could be the position
+	sequences  []dbstate.Sequence // that an insert draws from, except those of identity columns
+	// unpublished lists those of the table and its inheritance children that the publication lacks.
+	unpublished []replication.Name
+	// unindexed lists the tables that store its rows and lack the index: itself, or its partitions.
+	unindexed []*dbstate.Table
+	large     bool // it lacks the index, and is too large to scan while writers wait
+	neverUsed bool // it is empty, and its sequence has not handed out a position
 }
 
-// progressRow is the relay's row for one outbox.
-type progressRow struct {
-	started          bool // a relay has used it
-	awaitsFirstStart bool
+func (t *table) isNew() bool { return t.OID == 0 }
+
+func (t *table) hasPosition() bool { return t.Position.Type != "" }
+
+func (t *table) partitioned() bool { return t.Kind == dbstate.Partitioned }
+
+func newTable(name replication.Name) *table {
+	return &table{
+		Table:       dbstate.Table{Relation: dbstate.Relation{Name: name, Kind: dbstate.Ordinary}, HasIdentity: true, Owned: true},
+		unpublished: []replication.Name{name},
+	}
 }
 
-const tableDetailsSQL = `SELECT c.oid, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
-		CASE WHEN i.valid OR c.oid <> ALL ($4::oid[]) OR s.oid IS NULL AND NOT $5 THEN false
-			ELSE (SELECT sum(pg_relation_size(member)) > pg_size_bytes('8 MB') FROM $members m(root, member)) END,
-		ARRAY(SELECT attname::text FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
-		c.relrowsecurity, CASE WHEN c.relforcerowsecurity THEN '' ELSE pg_get_userbyid(c.relowner)::text END,
-		ARRAY(SELECT pg_get_userbyid(unnest(polroles))::text FROM pg_catalog.pg_policy WHERE polrelid = c.oid AND polcmd = '*' AND polpermissive),
-		a.attnum IS NOT NULL, coalesce(s.oid::regclass::text, ''), coalesce(s.oid, 0), coalesce(a.attidentity <> '', false),
-		coalesce(i.valid, false), coalesce(i.invalid, ''), coalesce(s.candidates, '{}'),
-		EXISTS (SELECT FROM pg_catalog.pg_publication p WHERE p.pubname = $3 AND (p.puballtables $schemas
-			OR EXISTS (SELECT FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid AND (prrelid = c.oid
-				OR c.relispartition AND prrelid IN (SELECT pg_catalog.pg_partition_ancestors(c.oid)))))),
-		$identity
-	FROM pg_catalog.pg_class c
-		LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $2,
-		LATERAL (SELECT bool_or(indisvalid) AS valid, max(indexrelid::regclass::text) FILTER (WHERE NOT indisvalid) AS invalid
-			FROM pg_catalog.pg_index WHERE indrelid = c.oid AND indkey[0] = a.attnum AND indpred IS NULL) i,
-		LATERAL (SELECT max(q.seqrelid) FILTER (WHERE o.attnum = a.attnum) AS oid,
-				array_agg(o.attname::text ORDER BY o.attnum) FILTER (WHERE o.attname <> $2 AND ` + discover.UsablePositionSQL + `) AS candidates
-			FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_sequence q ON q.seqrelid = d.objid
-				JOIN pg_catalog.pg_attribute o ON o.attrelid = c.oid AND o.attnum = d.refobjsubid
-			WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = c.oid) s
-	WHERE c.oid = ANY ($1::oid[])`
+func oidsOf(tables []*table) []uint32 {
+	oids := make([]uint32, len(tables))
+	for i, t := range tables {
+		oids[i] = t.OID
+	}
+	return oids
+}
 
-// publishedSchemaSQL needs PostgreSQL 15.
-const publishedSchemaSQL = `OR EXISTS (SELECT FROM pg_catalog.pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = c.relnamespace)`
-
-func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	byOID, err := f.findTables(ctx, conn, c)
+func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, c *Config) (err error) {
+	if f.relations, err = dbstate.Relations(ctx, dbstate.On(conn)); err != nil {
+		return err
+	}
+	support := c.supportTables()
+	details := dbstate.Details{Position: c.Script.Position, Identity: true, Access: true}
+	outboxes, err := dbstate.Outboxes(ctx, conn, func(name replication.Name) bool {
+		return !slices.Contains(support, name) && c.Filter.Match(name.Schema, name.Table)
+	}, details)
 	if err != nil {
 		return err
 	}
-	var schemas string
-	if f.server.Major() >= 15 {
-		schemas = publishedSchemaSQL
+	others, err := f.describe(ctx, conn, dbstate.Details{Access: true}, func(r dbstate.Relation) bool { return slices.Contains(support, r.Name) })
+	if err != nil {
+		return err
 	}
-	sql := strings.NewReplacer("$schemas", schemas, "$identity", discover.HasIdentitySQL, "$members", outboxtable.MembersSQL("ARRAY[c.oid]")).Replace(tableDetailsSQL)
-	outboxes := []uint32{}
-	for _, t := range f.outboxes {
-		outboxes = append(outboxes, t.oid)
-	}
-	var t table
-	return replication.EachRow(ctx, conn, []any{
-		&t.oid, &t.partitioned, &t.partition, &t.unlogged, &t.large, &t.columns, &t.rowSecurity, &t.exemptOwner, &t.policyRoles,
-		&t.hasPosition, &t.sequence, &t.sequenceOID, &t.identity, &t.indexed, &t.invalidIndex, &t.candidates, &t.published, &t.replicaIdentity,
-	}, func() error {
-		t.Name = byOID[t.oid].Name
-		*byOID[t.oid] = t
-		return nil
-	}, sql,
-		slices.Collect(maps.Keys(byOID)), c.Script.Position, c.Script.Publication, outboxes, c.AddPosition)
-}
-
-// findTables selects the tables. A child of an outbox is part of that outbox.
-func (f *Facts) findTables(ctx context.Context, conn *pgx.Conn, c *Config) (map[uint32]*table, error) {
-	support := append([]replication.Name{c.Script.Progress, c.PrunerState}, c.Inboxes...)
 	f.tables = make(map[replication.Name]*table)
-	byOID := make(map[uint32]*table)
-	var t table
-	var matched []uint32
-	err := replication.EachRow(ctx, conn, []any{&t.oid, &t.Schema, &t.Table}, func() error {
-		isSupport := slices.Contains(support, t.Name)
-		if !isSupport && !c.Filter.Match(t.Schema, t.Table) {
-			return nil
-		}
-		found := new(t)
-		f.tables[t.Name], byOID[t.oid] = found, found
-		if !isSupport {
-			f.outboxes, matched = append(f.outboxes, found), append(matched, t.oid)
-		}
-		return nil
-	}, `SELECT c.oid, n.nspname::text, c.relname::text
-		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 2, 3`)
-	if err != nil {
-		return nil, err
+	for _, t := range slices.Concat(outboxes, others) {
+		f.tables[t.Name] = &table{Table: *t}
 	}
-	outboxes, err := outboxtable.Resolve(ctx, conn, matched)
-	if err != nil {
-		return nil, err
+	for _, t := range outboxes {
+		f.outboxes = append(f.outboxes, f.tables[t.Name])
 	}
-	f.outboxes = slices.DeleteFunc(f.outboxes, func(t *table) bool {
-		_, isOutbox := outboxes[t.oid]
-		return !isOutbox
-	})
-	if len(f.outboxes) > 0 {
-		return byOID, nil
-	}
-	all, err := discover.Tables(ctx, conn)
-	for _, t := range discover.Candidates(all) {
-		if t.Likelihood == discover.Likely {
-			f.similar = append(f.similar, t.Name)
-		}
-	}
-	return byOID, err
+	return f.completeOutboxes(ctx, conn, c)
 }
 
-func (f *Facts) readProgress(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	progress := f.tables[c.Script.Progress]
-	if progress == nil {
-		f.rows = map[uint32]progressRow{}
-		return nil
-	}
-	var readable bool
-	err := conn.QueryRow(ctx, `SELECT has_table_privilege($1::oid, 'SELECT') AND has_schema_privilege($2::text, 'USAGE')
-		AND (NOT row_security_active($1::oid) OR current_user = ANY ($3::text[]))`, progress.oid, progress.Schema, progress.policyRoles).Scan(&readable)
-	if err != nil || !readable {
+// describe returns the tables that match.
+func (f *Facts) describe(ctx context.Context, conn *pgx.Conn, details dbstate.Details, match func(dbstate.Relation) bool) ([]*dbstate.Table, error) {
+	matched := slices.DeleteFunc(slices.Clone(f.relations), func(r dbstate.Relation) bool { return !r.IsTable() || !match(r) })
+	return dbstate.Describe(ctx, conn, matched, details)
+}
+
+func (f *Facts) completeOutboxes(ctx context.Context, conn *pgx.Conn, c *Config) error {
+	candidates, err := dbstate.PositionCandidates(ctx, conn, oidsOf(f.outboxes))
+	if err != nil {
 		return err
 	}
-	f.rows = map[uint32]progressRow{}
-	firstStart := "false"
-	if slices.Contains(progress.columns, "start_position") {
-		firstStart = "mode = 'polling' AND start_position IS NOT NULL"
+	sequences, err := dbstate.DefaultSequences(ctx, conn, oidsOf(f.outboxes))
+	if err != nil {
+		return err
 	}
-	var oid uint32
-	var ofSlot bool
-	var row progressRow
-	return replication.EachRow(ctx, conn, []any{&oid, &ofSlot, &row.started, &row.awaitsFirstStart}, func() error {
-		if ofSlot {
-			f.slotRow = new(row)
-		} else {
-			f.rows[oid] = row
+	parentOf := map[uint32]*table{} // of the partitions that may lack the index
+	for _, t := range f.outboxes {
+		t.candidates, t.sequences = candidates[t.OID], sequences[t.OID]
+		f.addIfUnpublished(t, t.Relation)
+		for _, m := range t.Members {
+			switch {
+			case m.Partition && !m.Virtual && !t.Position.Indexed:
+				parentOf[m.OID] = t
+			case !m.Partition && m.Replicated():
+				f.addIfUnpublished(t, dbstate.Relation{Name: m.Name, OID: m.OID, Kind: dbstate.Ordinary})
+			}
 		}
+		if !t.Position.Indexed && !t.partitioned() {
+			t.unindexed = []*dbstate.Table{&t.Table}
+		}
+	}
+	partitions, err := f.describe(ctx, conn, dbstate.Details{Position: c.Script.Position}, func(r dbstate.Relation) bool { return parentOf[r.OID] != nil })
+	for _, partition := range partitions {
+		if t := parentOf[partition.OID]; !partition.Position.Indexed {
+			t.unindexed = append(t.unindexed, partition)
+		}
+	}
+	return err
+}
+
+func (f *Facts) addIfUnpublished(t *table, r dbstate.Relation) {
+	if entry := f.publication.Entry(r); entry.Coverage == dbstate.Unpublished && !entry.Named {
+		t.unpublished = append(t.unpublished, r.Name)
+	}
+}
+
+// readContents measures the tables for which the plan depends on it.
+func (f *Facts) readContents(ctx context.Context, conn *pgx.Conn, c *Config) error {
+	const largeBytes = 8 << 20
+	mayBeFirst := !f.hasProgress() && f.slot.State == dbstate.SlotMissing
+	measured := slices.DeleteFunc(slices.Clone(f.outboxes), func(t *table) bool {
+		return t.Position.Sequence == "" && !c.AddPosition || t.Position.Indexed && !mayBeFirst
+	})
+	sequences := make([]uint32, len(measured))
+	for i, t := range measured {
+		if t.Position.Readable {
+			sequences[i] = t.Position.SequenceOID
+		}
+	}
+	var n int
+	var size int64
+	var unused bool
+	return replication.EachRow(ctx, conn, []any{&n, &size, &unused}, func() error {
+		t := measured[n-1]
+		t.large, t.neverUsed = !t.Position.Indexed && size > largeBytes, unused && size == 0
 		return nil
-	}, `SELECT outbox::oid, name = $2, NOT fresh, fresh AND (name = $2 OR `+firstStart+`)
-		FROM `+progress.SQL()+` WHERE name IN ($1, $2)`, c.Script.Name, c.Script.SlotRowName())
+	}, `SELECT n, (SELECT coalesce(sum(pg_relation_size(member)), 0)::int8 FROM `+dbstate.MembersSQL("ARRAY[t.outbox]")+` m),
+			CASE WHEN counter = 0 THEN false ELSE pg_sequence_last_value(counter) IS NULL END
+		FROM unnest($1::oid[], $2::oid[]) WITH ORDINALITY t(outbox, counter, n)`, oidsOf(measured), sequences)
+}
+
+// readLocks finds the tables that another session keeps, or is about to keep, from being read.
+func (f *Facts) readLocks(ctx context.Context, conn *pgx.Conn, _ *Config) error {
+	var oids []uint32
+	err := conn.QueryRow(ctx, `SELECT ARRAY(SELECT relation FROM pg_catalog.pg_locks WHERE locktype = 'relation' AND mode = 'AccessExclusiveLock'
+		AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database()))`).Scan(&oids)
+	for _, t := range f.tables {
+		if slices.Contains(oids, t.OID) || slices.ContainsFunc(t.Members, func(m dbstate.Member) bool { return slices.Contains(oids, m.OID) }) {
+			f.locked = append(f.locked, t.String())
+		}
+	}
+	f.locked = distinct(f.locked)
+	return err
 }

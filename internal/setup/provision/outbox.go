@@ -1,95 +1,128 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
+// plainNames returns the entries of table.include.list that name one table.
+func (c *Config) plainNames() (names []replication.Name) {
+	for _, expression := range c.Script.Tables {
+		if name, err := ddl.OnlyName(strings.TrimSpace(expression)); err == nil && c.Filter.Match(name.Schema, name.Table) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// hasTable reports whether an entry of table.include.list selects a known table. Letter case
+// does not matter, and a dot may stand for another character.
+func (f *Facts) hasTable(name replication.Name) bool {
+	if f.tables[name] != nil {
+		return true
+	}
+	list, err := replication.ParseList(strings.ReplaceAll(name.String(), "$", `\$`))
+	matches := func(known replication.Name) bool {
+		return strings.EqualFold(known.String(), name.String()) || err == nil && list.Match(known.String())
+	}
+	for _, t := range f.tables {
+		if matches(t.Name) || slices.ContainsFunc(t.Members, func(m dbstate.Member) bool { return matches(m.Name) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // chooseOutboxes adds a new table for each plain name in table.include.list that matches nothing.
 func (p *planner) chooseOutboxes() error {
-	p.wanted = slices.Clone(p.outboxes)
-	known := make(map[string]bool)
-	for name := range p.tables {
-		known[strings.ToLower(name.String())] = true
-	}
 	for _, expression := range p.Script.Tables {
-		name, err := ddl.OnlyName(strings.TrimSpace(expression))
-		if err != nil && p.offline && expression != "" {
+		if _, err := ddl.OnlyName(strings.TrimSpace(expression)); err != nil && p.offline && len(p.tables) == 0 && expression != "" {
 			return fmt.Errorf("table.include.list: %q is not a table name like schema.table", expression)
 		}
-		if err != nil || known[strings.ToLower(name.String())] || !p.Filter.Match(name.Schema, name.Table) || p.matchesExisting(expression) {
-			continue
-		}
-		known[strings.ToLower(name.String())] = true
-		p.wanted = append(p.wanted, &table{Name: name, replicaIdentity: true})
 	}
-	switch {
-	case p.Script.Implicit && len(p.outboxes) == 0 && len(p.similar) > 0:
+	p.wanted = slices.Clone(p.outboxes)
+	for _, name := range p.plainNames() {
+		if !p.hasTable(name) && !slices.ContainsFunc(p.wanted, func(t *table) bool { return strings.EqualFold(t.String(), name.String()) }) {
+			p.wanted = append(p.wanted, newTable(name))
+		}
+	}
+	switch similar := p.lookAlikes(); {
+	case p.Script.Implicit && len(p.outboxes) == 0 && similar != nil:
 		return fmt.Errorf("table %s does not exist, but the database has %s; set -table.include.list to the table to use or create",
-			p.Script.Tables[0], joinNames(p.similar))
+			p.Script.Tables[0], joinNames(similar))
 	case len(p.wanted) == 0 && !p.Filter.None:
 		return fmt.Errorf("no table matches %s; create one first, or give -table.include.list a name like schema.table to create", p.Filter)
 	}
 	return nil
 }
 
-// matchesExisting covers names in which a dot stands for another character.
-func (p *planner) matchesExisting(expression string) bool {
-	list, err := replication.ParseList(expression)
-	return err == nil && slices.ContainsFunc(p.outboxes, func(t *table) bool { return list.Match(t.String()) })
+// checkLayout keeps the setup from creating a table that the relay would reject.
+func (p *planner) checkLayout() error {
+	at := slices.IndexFunc(p.wanted, (*table).isNew)
+	if at < 0 || p.Routable == nil {
+		return nil
+	}
+	if err := p.Routable(p.Script.Relation(p.wanted[at].Name, p.Layout)); err != nil {
+		return fmt.Errorf("the options do not fit the outbox that the setup would create; correct them, or create the table yourself: %w", err)
+	}
+	return nil
 }
 
 // planOutbox sets up one table in one transaction, so that a running relay never sees half of it.
 func (p *planner) planOutbox(t *table) {
 	step := &Step{ofTable: true}
-	if t.oid == 0 {
+	if t.isNew() {
 		p.createOutbox(step, t)
 	}
 	tracked := p.tracked && p.mayTrack(t)
-	_, hasRow := p.rows[t.oid]
-	needsRow := tracked && (!t.hasPosition || p.rows != nil && !hasRow)
+	hasRow := p.hasRow(t.OID)
+	needsRow := tracked && (!t.hasPosition() || p.rows != nil && !hasRow)
 	if needsRow {
 		p.track(step, t)
 	}
-	needsIndex := tracked && t.oid != 0 && !t.indexed
-	if needsIndex && (!t.large || t.partitioned) {
-		if t.partitioned {
-			p.warn("writers of the partitioned table %s wait while its position is indexed", t)
-		}
+	needsIndex := tracked && !t.isNew() && !t.Position.Indexed
+	switch {
+	case needsIndex && p.offline:
+		step.add(Track, "index the position of "+t.String(), p.Script.IndexIfSmall(t.Name))
+	case needsIndex && !t.large:
 		step.add(Track, "index the position of "+t.String(), p.Script.CreateIndex(t.Name, false))
-		needsIndex = false
 	}
-	p.grantOutbox(step, t, tracked || t.oid == 0)
+	p.grantOutbox(step, t, tracked || t.isNew())
 	published := p.publish(step, t)
+	if tracked || !p.tracked {
+		p.mark(step, t)
+	}
 	p.plan.add(step)
+	p.requireBypass(t, tracked)
+	if p.offline || t.isNew() {
+		return
+	}
 
-	if needsIndex {
+	if needsIndex && t.large {
 		p.indexConcurrently(t, step)
 	}
 	switch {
-	case t.oid == 0:
 	case needsRow:
 		p.plan.add(&Step{ofTable: true, after: step, sql: []string{p.Script.ReportSkipped(t.Name)}})
 	case published && !tracked:
 		p.plan.add(&Step{ofTable: true, after: step, sql: []string{p.Script.ReportUnpublished(t.Name)}})
 	}
-	if tracked && t.rowSecurity && p.Relay.Name != "" && !p.roles[p.Relay.Name].bypassRLS && p.Relay.Name != t.exemptOwner {
-		p.needsOperator(fmt.Errorf("row-level security on %s could hide events from role %s", t, p.Relay.Name),
-			"ALTER ROLE "+replication.Quote(p.Relay.Name)+" BYPASSRLS")
-	}
 }
 
 func (p *planner) createOutbox(step *Step, t *table) {
 	if p.offline { // a grant needs the sequence's name
-		t.sequence, t.identity = replication.Quote(t.Schema, t.Table+"_"+p.Script.Position+"_seq"), true
+		t.Position.Sequence = p.Script.SequenceName(t.Name)
 	}
 	p.createSchema(step, CreateTable, t.Schema)
-	step.add(CreateTable, "create the outbox "+t.String(), p.Script.CreateOutbox(t.Name, p.Layout, t.sequence)...)
+	step.add(CreateTable, "create the outbox "+t.String(), p.Script.CreateOutbox(t.Name, p.Layout, t.Position.Sequence)...)
+	p.createdTables = append(p.createdTables, t.Name)
 	if p.Layout.Headers == "" && !slices.Contains(p.plan.Notes, headersNote) {
 		p.note(headersNote)
 	}
@@ -98,16 +131,22 @@ func (p *planner) createOutbox(step *Step, t *table) {
 const headersNote = "to send each event's headers and type, add these lines to the configuration:\n" +
 	"\ttable.field.event.headers=" + ddl.DefaultHeaders + "\n\ttable.fields.additional.placement=type:header:eventType"
 
-// mayTrack reports a table that needs a position column, unless an option asks to add it.
+// mayTrack reports a table whose position the relay could not use, and one that needs a column which no option asks to add.
 func (p *planner) mayTrack(t *table) bool {
 	switch {
-	case t.partition:
+	case t.isNew():
+		return true
+	case t.Partition:
 		p.needsOperator(fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in -table.include.list", t))
-	case t.oid != 0 && !t.hasPosition && !p.AddPosition:
+	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
+		for _, defect := range t.Position.Check(dbstate.ForSetup) {
+			p.addProblem(p.explainPosition(t, defect))
+		}
+	case !t.hasPosition() && !p.AddPosition:
 		p.plan.LacksPosition = append(p.plan.LacksPosition, t.Name)
 		p.needsOperator(fmt.Errorf("%s has no column %s, which slot recovery needs; run -setup with -slot.recover to add it, but %s",
 			t, p.Script.Position, repair.ColumnHazard))
-	case !p.streams() && !t.hasPosition && t.large && p.joins(t):
+	case !p.streams() && !t.hasPosition() && t.large && p.joins(t):
 		p.needsOperator(fmt.Errorf("the existing rows of %s need positions to be sent, and its writers must wait while they are numbered; "+
 			"at a quiet time, run the SQL that -print-ddl=adopt prints with the same options (without =adopt, only new rows are sent)", t))
 	default:
@@ -116,18 +155,34 @@ func (p *planner) mayTrack(t *table) bool {
 	return false
 }
 
+// explainPosition adds to a defect what the operator must do about it.
+func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
+	err := t.Explain(defect, p.Relay.Name)
+	if problem, fixable := errors.AsType[*repair.Problem](err); fixable {
+		problem.Then = "run -setup again"
+		return problem
+	}
+	return fmt.Errorf("%w; set -table.field.position to a serial or identity column, or to an unused name for -setup to add one", err)
+}
+
 func (p *planner) track(step *Step, t *table) {
-	if t.oid == 0 && p.first {
-		step.add(Track, "add the progress row of "+t.String(), p.Script.InsertFirstRow(t.Name))
+	p.addsProgress = true
+	text := "add the progress row of " + t.String()
+	if t.isNew() && (p.first || p.offline) {
+		step.add(Track, text, p.Script.InsertFirstRow(t.Name))
 		return
 	}
-	if t.oid != 0 && !t.hasPosition {
+	if !t.isNew() && !t.hasPosition() {
 		step.add(AddColumn, "add the column "+p.Script.Position+" to "+t.String())
 		p.warnAboutColumn(t)
 	}
 	// Numbering the rows of a large table would block its writers for too long.
-	start := ddl.Start{First: p.first, Adopt: p.joins(t) && (t.hasPosition || !t.large)}
-	text := "add the progress row of " + t.String()
+	start := ddl.Start{FirstIf: p.firstStartSQL(), Adopt: p.joins(t) && (t.hasPosition() || !t.large)}
+	if p.lostItsProgress(t) {
+		start.Adopt = true
+		p.warn("%s was relayed before, but its progress is gone, as after a restore without %s; all of its rows will be sent, "+
+			"including duplicates", t, p.Script.Progress)
+	}
 	if start.Adopt {
 		text += ", starting at its first row"
 	}
@@ -146,21 +201,30 @@ func (p *planner) warnAboutColumn(t *table) {
 // An older table without a row was left out by a setup that failed, unless the relay has run since.
 func (p *planner) joins(t *table) bool {
 	for _, row := range p.rows {
-		if row.started || t.oid > p.tables[p.Script.Progress].oid {
+		if row.Started || p.offline || t.OID > p.tables[p.Script.Progress].OID {
 			return true
 		}
 	}
 	return false
 }
 
+// indexConcurrently lets writers continue. A partitioned table's index then only attaches those of its partitions.
 func (p *planner) indexConcurrently(t *table, after *Step) {
-	step, sql := &Step{ofTable: true, concurrent: true}, p.Script.CreateIndex(t.Name, true)
-	if len(after.sql) > 0 {
-		step.after = after
+	if len(after.sql) == 0 {
+		after = nil
 	}
-	if t.invalidIndex != "" {
-		sql = "REINDEX INDEX CONCURRENTLY " + t.invalidIndex
+	for _, part := range t.unindexed {
+		sql := p.Script.CreateIndex(part.Name, true)
+		if invalid := part.Position.InvalidIndex; invalid != "" {
+			sql = "REINDEX INDEX CONCURRENTLY " + invalid
+		}
+		after = &Step{ofTable: true, concurrent: true, after: after}
+		after.add(Track, "index the position of "+part.String()+" concurrently", sql)
+		p.plan.add(after)
 	}
-	step.add(Track, "index the position of "+t.String()+" concurrently", sql)
-	p.plan.add(step)
+	if t.partitioned() {
+		step := &Step{ofTable: true, after: after}
+		step.add(Track, "index the position of "+t.String(), p.Script.CreateIndex(t.Name, false))
+		p.plan.add(step)
+	}
 }

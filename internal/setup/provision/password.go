@@ -9,22 +9,37 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/xdg-go/stringprep"
 	"golang.org/x/text/secure/precis"
 )
 
 // scramIterations is PostgreSQL's default for scram_iterations.
 const scramIterations = 4096
 
+// normalize is what PostgreSQL and libpq do before they hash a password: SASLprep, unless that rejects it.
+func normalize(password string) string {
+	if normalized, err := stringprep.SASLprep.Prepare(password); err == nil && normalized != "" && utf8.ValidString(password) {
+		return normalized
+	}
+	return password
+}
+
+// isAmbiguous reports whether pgx, which follows PRECIS instead of SASLprep, would hash another text than libpq.
+func isAmbiguous(password string) bool {
+	byPGX, err := precis.OpaqueString.String(password)
+	if err != nil || strings.ContainsFunc(password, stringprep.TableA1.Contains) {
+		byPGX = password
+	}
+	return byPGX != normalize(password)
+}
+
 // scramVerifier returns what PostgreSQL stores for a password (RFC 5803).
 func scramVerifier(password string) (string, error) {
-	// Clients normalize a password before they hash it, and use an invalid one as it is.
-	if normalized, err := precis.OpaqueString.String(password); err == nil {
-		password = normalized
-	}
 	salt := []byte(rand.Text())
-	salted, err := pbkdf2.Key(sha256.New, password, salt, scramIterations, sha256.Size)
+	salted, err := pbkdf2.Key(sha256.New, normalize(password), salt, scramIterations, sha256.Size)
 	if err != nil {
 		return "", fmt.Errorf("hash the password: %w", err)
 	}
@@ -37,13 +52,15 @@ func scramVerifier(password string) (string, error) {
 	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", scramIterations, encode(salt), encode(stored[:]), encode(key("Server Key"))), nil
 }
 
+const hashedPasswordHint = "If the server rejects hashed passwords, create the role yourself and run -setup again."
+
 // setPasswordSQL replaces its errors with new ones, because their context would quote the verifier.
 const setPasswordSQL = `DO $$
 BEGIN
     EXECUTE format('ALTER ROLE %I PASSWORD %L', current_setting('outbox_relay.role'), current_setting('outbox_relay.verifier'));
 EXCEPTION WHEN OTHERS OR query_canceled THEN
     RAISE EXCEPTION USING ERRCODE = SQLSTATE, MESSAGE = SQLERRM,
-        HINT = 'If the server rejects hashed passwords, create the role yourself and run -setup again.';
+        HINT = '` + hashedPasswordHint + `';
 END
 $$`
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -44,7 +44,7 @@ type Step struct {
 	ofTable    bool  // other tables do not depend on it
 	after      *Step // it is skipped unless that one succeeded
 	ifDenied   error // reported instead of a failure for a missing privilege
-	optional   bool  // ifDenied is only a warning
+	optional   bool  // a failure is only a warning
 }
 
 func (s *Step) add(kind Kind, text string, sql ...string) {
@@ -67,6 +67,10 @@ type Plan struct {
 	Problems []error
 	// LacksPosition lists the outboxes that need a column which the options do not allow to add.
 	LacksPosition []replication.Name
+	// PrunerIsForeign means that the outbox is pruned by a role that the options do not name.
+	PrunerIsForeign bool
+	// Locked lists the tables that a query would have to wait for.
+	Locked []string
 }
 
 func (p *Plan) add(step *Step) {
@@ -88,24 +92,38 @@ func (p *Plan) Changes() (changes []Change) {
 type planner struct {
 	*Config
 	*Facts
-	plan    Plan
-	granted map[privilege]bool // by earlier steps
-	created map[string]bool    // schemas
+	plan Plan
 
-	wanted  []*table // the existing outboxes and those to create
-	tracked bool     // the outboxes get progress rows
-	first   bool     // the relay provably never had a slot
+	wanted       []*table // the existing outboxes and those to create
+	tracked      bool     // the outboxes get progress rows
+	first        bool     // the relay provably never had a slot
+	pruner       Role     // Config.Pruner, or none if otherPruners take its place
+	otherPruners []string
+
+	// What earlier steps do.
+	granted        map[privilege]bool
+	createdSchemas map[string]bool
+	createdTables  []replication.Name
+	addsProgress   bool
+	bypassing      []string // roles that the operator is to exempt from row-level security
 }
 
 // NewPlan compares a database with the configuration. After an error, nothing may be changed.
 func NewPlan(c *Config, f *Facts) (*Plan, error) {
-	p := &planner{Config: c, Facts: f, granted: map[privilege]bool{}, created: map[string]bool{}}
-	if err := errors.Join(p.checkApplications(), p.checkShards(), p.chooseOutboxes()); err != nil {
+	p := &planner{Config: c, Facts: f, granted: map[privilege]bool{}, createdSchemas: map[string]bool{}}
+	err := errors.Join(p.checkApplications(), p.checkShards(), p.checkPasswords(), p.chooseOutboxes())
+	if err == nil {
+		err = errors.Join(p.checkNames(), p.checkLayout(), p.checkNamesAreFree())
+	}
+	if err != nil {
 		return nil, &replication.Problem{Class: replication.Configuration, Reason: "setup", Err: err}
 	}
-	p.tracked, p.first = p.tracksPositions(), p.isFirstStart()
+	p.tracked = p.tracksPositions()
+	p.first = p.isFirstStart()
+	p.choosePruners()
 	p.checkServer()
 	p.planRoles()
+	p.planConnect()
 	p.planProgress()
 	p.planPruner()
 	for _, t := range p.wanted {
@@ -115,15 +133,18 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	if !p.tracked && len(p.wanted) > 0 && !p.offline {
 		p.planOptionalGrants()
 	}
+	p.checkProgressAccess()
+	p.warnAboutNewTables()
 	p.describeResult()
+	p.plan.Locked = p.locked
 	return &p.plan, nil
 }
 
-func (p *planner) needsOperator(err error, sql ...string) {
-	p.plan.Problems = append(p.plan.Problems, &replication.Problem{
-		Class: replication.Configuration, Reason: "setup", Err: &replication.Remedy{Err: err, SQL: sql},
-	})
+func (p *planner) addProblem(err error) {
+	p.plan.Problems = append(p.plan.Problems, &replication.Problem{Class: replication.Configuration, Reason: "setup", Err: err})
 }
+
+func (p *planner) needsOperator(err error, sql ...string) { p.addProblem(repair.SQL(err, sql...)) }
 
 func (p *planner) warn(format string, args ...any) {
 	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
@@ -156,8 +177,11 @@ func (p *planner) checkServer() {
 		return
 	}
 	for _, problem := range start.Decide(&start.Config{}, &p.server, &start.Memory{}).Problems {
-		if problem.About == "version" || problem.About == "wal_level" && p.streams() {
-			p.plan.Problems = append(p.plan.Problems, problem.Err)
+		switch {
+		case problem.About == "version":
+			p.addProblem(problem.Err)
+		case problem.About == "wal_level" && p.streams():
+			p.addProblem(fmt.Errorf("%w; or use -mode polling, which needs no change of the server", problem.Err))
 		}
 	}
 }
@@ -172,29 +196,12 @@ func (p *planner) tracksPositions() bool {
 	case p.NoRecovery:
 		return false
 	}
-	return p.AddPosition || !slices.ContainsFunc(p.wanted, func(t *table) bool { return t.oid != 0 && (t.sequence == "" || t.partition) })
-}
-
-// isFirstStart is the rule that keeps a repeated setup from hiding a lost slot. A slot is
-// useless without a publication and a table, and the relay leaves traces in the progress table.
-func (p *planner) isFirstStart() bool {
-	if p.slot != slotMissing || p.rows == nil {
-		return false
-	}
-	if len(p.rows) > 0 || p.slotRow != nil {
-		for _, row := range p.rows {
-			if !row.awaitsFirstStart {
-				return false
-			}
-		}
-		return p.slotRow == nil || p.slotRow.awaitsFirstStart
-	}
-	return p.publication == nil || !p.publication.hadSlot && len(p.outboxes) == 0 && len(p.wanted) > 0
+	return p.AddPosition || !slices.ContainsFunc(p.wanted, func(t *table) bool { return !t.isNew() && (t.Partition || !t.Position.Meets(dbstate.ForSetup)) })
 }
 
 func (p *planner) createSchema(step *Step, kind Kind, name string) {
-	if !p.schemas[name] && !p.created[name] {
-		p.created[name] = true
+	if !p.schemas[name] && !p.createdSchemas[name] {
+		p.createdSchemas[name] = true
 		step.add(kind, "create schema "+name, "CREATE SCHEMA IF NOT EXISTS "+replication.Quote(name))
 	}
 }
@@ -202,36 +209,39 @@ func (p *planner) createSchema(step *Step, kind Kind, name string) {
 func (p *planner) planProgress() {
 	step, name := &Step{}, p.Script.Progress
 	p.createSchema(step, Track, name.Schema)
-	if t := p.tables[name]; t == nil {
+	t := p.tables[name]
+	switch {
+	case t == nil:
 		step.add(Track, "create the progress table "+name.String(), p.Script.CreateProgress())
-	} else {
-		if slices.ContainsFunc(ddl.LaterProgressColumns, func(column string) bool { return !slices.Contains(t.columns, column) }) {
-			step.add(Track, "add the newer columns to "+name.String(), progress.MigrationSQL(name))
+		p.createdTables = append(p.createdTables, name)
+	case !p.progressMigrated && !p.offline:
+		step.add(Track, "add the newer columns to "+name.String(), progress.MigrationSQL(name))
+	}
+	if !p.tracked && p.streams() && !p.hasProgress() {
+		step.add(Track, "add a row to "+name.String()+" that tracks slot "+p.Script.Name, p.Script.InsertSlotRow(p.firstStartSQL()))
+		p.addsProgress = true
+	}
+	p.grantTable(step, name, need{p.Relay.Name, "SELECT, UPDATE"})
+	for _, pruner := range distinct(append([]string{p.pruner.Name}, p.otherPruners...)) {
+		p.grantTable(step, name, need{pruner, install.ProgressPrivileges})
+		if t != nil && pruner != p.Relay.Name {
+			p.admit(step, t, pruner, selectCommand)
 		}
-		p.admit(step, t, p.Relay.Name, p.Pruner.Name)
 	}
-	if !p.tracked && p.streams() && p.slotRow == nil && len(p.rows) == 0 {
-		step.add(Track, "add a row to "+name.String()+" that tracks slot "+p.Script.Name, p.Script.InsertSlotRow(p.first))
-	}
-	p.grantTable(step, name, need{p.Relay.Name, "SELECT, UPDATE"}, need{p.Pruner.Name, install.ProgressPrivileges})
 	p.plan.add(step)
 }
 
-func (p *planner) planPruner() {
-	step, name := &Step{}, p.PrunerState
-	p.createSchema(step, PrunerState, name.Schema)
-	if t := p.tables[name]; t == nil {
-		step.add(PrunerState, "create the pruner's table "+name.String(), install.CreateStateSQL(name))
-	} else {
-		p.admit(step, t, p.Pruner.Name)
+// checkProgressAccess reports what keeps the relay from its progress once no grant is left to make.
+func (p *planner) checkProgressAccess() {
+	if p.progressProblem != nil && !slices.Contains(p.bypassing, p.Relay.Name) && !p.grantsOn(p.Script.Progress, p.Relay.Name) {
+		p.addProblem(p.progressProblem)
 	}
-	p.grantTable(step, name, need{p.Pruner.Name, install.StatePrivileges})
-	for _, inbox := range p.Inboxes {
-		if p.tables[inbox] != nil {
-			p.grantTable(step, inbox, need{p.Pruner.Name, install.TablePrivileges})
-		}
-	}
-	p.plan.add(step)
+}
+
+// grantsOn reports whether the plan gives a role more access to a table.
+func (p *planner) grantsOn(name replication.Name, role string) bool {
+	return p.granted[privilege{role, schemaObject(name.Schema), "USAGE"}] ||
+		p.granted[privilege{role, name.SQL(), "SELECT"}] || p.granted[privilege{role, name.SQL(), "UPDATE"}]
 }
 
 // describeResult says what the relay will do with this database.
@@ -239,9 +249,9 @@ func (p *planner) describeResult() {
 	if !p.streams() {
 		return
 	}
-	if p.slot != slotUsable && !p.first {
+	if p.slot.State != dbstate.SlotUsable && !p.first {
 		p.warn("replication slot %q is %s, and the relay may have run before. The setup does not replace a slot: "+
-			"the relay recovers the events if it has a checkpoint, and otherwise exits with code 3 and says what to do", p.Script.Name, p.slot)
+			"the relay recovers the events if it has a checkpoint, and otherwise exits with code 3 and says what to do", p.Script.Name, p.slot.State)
 	}
 	if p.tracked || len(p.wanted) == 0 {
 		return
@@ -250,9 +260,22 @@ func (p *planner) describeResult() {
 		p.note("events written before the relay's first start are not sent, unless it has -snapshot.mode initial")
 	}
 	if !p.NoRecovery {
-		p.note("slot recovery is off, because not every outbox has a position column. A lost slot is noticed, but needs a manual recovery. "+
-			"To turn it on, %s", p.positionAdvice(p.wanted))
+		cause, advice := p.whyNoRecovery()
+		p.note("slot recovery is off, because %s. A lost slot is noticed, but needs a manual recovery. To turn it on, %s", cause, advice)
 	}
+}
+
+func (p *planner) whyNoRecovery() (cause, advice string) {
+	for _, t := range p.outboxes {
+		if defects := t.Position.Check(dbstate.ForSetup); t.hasPosition() && defects != nil {
+			explained := repair.Explain(t.Explain(defects[0], p.Relay.Name))
+			if explained.Repair == "" {
+				return explained.Cause, "set table.field.position to another serial or identity column, or to an unused name, and run -setup with -slot.recover"
+			}
+			return explained.Cause, "run -setup again after " + explained.Repair
+		}
+	}
+	return "not every outbox has a position column", p.positionAdvice(p.wanted)
 }
 
 // positionAdvice prefers a column that the tables already have.

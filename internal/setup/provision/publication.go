@@ -4,71 +4,80 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
+
+// needsPublishing reports whether the existing publication lacks a table or one of its children.
+func (p *planner) needsPublishing(t *table) bool {
+	return len(t.unpublished) > 0 && !(t.isNew() && p.publication.Entry(t.Relation).Coverage == dbstate.Published)
+}
 
 // publish adds a table to an existing publication. It changes none of the
 // publication's settings, which other subscribers may depend on.
 func (p *planner) publish(step *Step, t *table) bool {
-	if !p.streams() || p.publication == nil || t.published || t.oid == 0 && p.publication.allTables || !p.mayPublish(t) {
+	if !p.streams() || p.publication == nil || !p.needsPublishing(t) || !p.mayPublish(t) {
 		return false
 	}
 	name := p.Script.Publication
-	alter := "ALTER PUBLICATION " + replication.Quote(name)
 	switch {
-	case p.publication.needsIdentity && !t.replicaIdentity:
+	case p.publication.NeedsIdentity && !t.HasIdentity:
 		p.needsOperator(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
-			"give it a primary key, or publish only inserts, and run -setup again", t, name), alter+" SET (publish = 'insert')")
-	case t.partitioned && !p.publication.viaRoot:
+			"give it a primary key, or publish only inserts, and run -setup again", t, name), repair.PublishOnlyInserts(name))
+	case t.partitioned() && !p.publication.ViaRoot:
 		p.needsOperator(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and run -setup again", name, t),
-			alter+" SET (publish_via_partition_root = true)")
+			repair.PublishViaRoot(name))
 	default:
-		step.add(Publish, "add "+t.String()+" to publication "+name, alter+" ADD TABLE "+t.SQL())
+		var entries []string
+		for _, member := range t.unpublished {
+			entries = append(entries, "ONLY "+member.SQL()) // adding a parent fails if one of its children is published
+		}
+		step.add(Publish, "add "+joinNames(t.unpublished)+" to publication "+name,
+			"ALTER PUBLICATION "+replication.Quote(name)+" ADD TABLE "+strings.Join(entries, ", "))
 		return true
 	}
 	return false
 }
 
 func (p *planner) mayPublish(t *table) bool {
-	if t.unlogged {
-		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and run -setup again", t),
-			repair.WithLockTimeout("ALTER TABLE "+t.SQL()+" SET LOGGED"))
+	if t.Unlogged {
+		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and run -setup again", t), repair.SetLogged(t.SQL()))
 	}
-	return !t.unlogged
+	return !t.Unlogged
 }
 
-// planPublication comes after the progress rows: an interrupted setup that had
-// created only the publication would look like a relay that has lost its slot.
+// planPublication comes after the progress rows: a setup that had created
+// only the publication would look like a relay that has lost its slot.
 func (p *planner) planPublication() {
 	name := p.Script.Publication
 	switch {
 	case !p.streams():
 		return
 	case p.publication != nil:
-		if !p.publication.inserts {
-			p.needsOperator(fmt.Errorf("publication %s does not publish inserts", name), "ALTER PUBLICATION "+replication.Quote(name)+" SET (publish = 'insert')")
+		if !p.publication.Inserts {
+			p.needsOperator(fmt.Errorf("publication %s does not publish inserts", name), repair.PublishOnlyInserts(name))
 		}
 		return
-	case p.slot == slotUsable:
+	case p.slot.State == dbstate.SlotUsable:
 		p.warn("slot %q exists without publication %s, so it does not hold the events written meanwhile; "+
 			"slot recovery sends them, and otherwise -verify finds them", p.Script.Name, name)
 	}
-	var tables []string
-	updates := p.PublishUpdates
+	wanted := ddl.Publication{Updates: p.PublishUpdates}
 	for _, t := range p.wanted {
 		if p.mayPublish(t) {
-			tables, updates = append(tables, t.SQL()), updates && t.replicaIdentity
+			wanted.Tables, wanted.Keyless = append(wanted.Tables, t.Name), wanted.Keyless || !t.HasIdentity
 		}
 	}
-	sql, operations := "CREATE PUBLICATION "+replication.Quote(name), "insert"
-	if len(tables) > 0 {
-		sql += " FOR TABLE " + strings.Join(tables, ", ")
+	if p.first && !p.hasProgress() && !p.addsProgress {
+		return
 	}
-	if updates {
-		operations += ", update"
+	sql := p.Script.CreatePublication(wanted)
+	if p.offline {
+		sql = p.Script.CreateOrExtendPublication(wanted)
 	}
 	step := &Step{}
-	step.add(Publish, "create publication "+name, sql+" WITH (publish = '"+operations+"', publish_via_partition_root = true)")
+	step.add(Publish, "create publication "+name, sql)
 	p.plan.add(step)
 }

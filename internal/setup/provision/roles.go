@@ -3,7 +3,7 @@ package provision
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -30,6 +30,9 @@ func (p *planner) createRole(step *Step, wanted Role) {
 	case wanted.Name == "":
 	case exists && !existing.login:
 		p.needsOperator(fmt.Errorf("role %s is not allowed to log in", wanted.Name), "ALTER ROLE "+name+" LOGIN")
+	case exists && wanted.IAM && p.hasIAM && !existing.iam:
+		p.needsOperator(fmt.Errorf("role %s is not a member of rds_iam, which database.auth=aws-iam needs; its password stops working once it is",
+			wanted.Name), "GRANT rds_iam TO "+name)
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
@@ -46,27 +49,22 @@ func (p *planner) allowReplication(roleName string) {
 	if p.replicationGroup != "" {
 		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+replication.Quote(roleName)
 	}
-	step := &Step{ifDenied: &replication.Remedy{
+	step := &Step{ifDenied: &repair.Problem{
 		Err: replication.Configuration.Problem("privilege", "role %s needs REPLICATION, unless you use -mode polling. Only a superuser can grant it or, "+
-			"since PostgreSQL 16, an administrator who has it", roleName),
+			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; Aiven has the switch pg_allow_replication for it", roleName),
 		SQL: []string{sql},
 	}}
 	step.add(CreateRole, change, sql)
 	p.plan.add(step)
 }
 
-// planOptionalGrants helps the pruner to prove delivery where a table has no position.
-func (p *planner) planOptionalGrants() {
-	if p.Pruner.Name == "" {
-		return
-	}
-	for i, grant := range install.OptionalGrants(p.Pruner.Name) {
-		if i < len(p.optionalHeld) && p.optionalHeld[i] {
-			continue
+// checkPasswords rejects a password with which a new role could not log in everywhere.
+func (p *planner) checkPasswords() error {
+	for _, wanted := range []Role{p.Relay, p.Pruner} {
+		if _, exists := p.roles[wanted.Name]; !exists && !wanted.IAM && isAmbiguous(wanted.Password) {
+			return fmt.Errorf("the password of role %s has a character that PostgreSQL's clients normalize in different ways, "+
+				"such as a superscript or a no-break space; choose one without it", wanted.Name)
 		}
-		step := &Step{optional: true}
-		step.ifDenied = fmt.Errorf("the pruner may keep more rows without a privilege that %s; a superuser can run: %s", grant.Purpose, grant.SQL)
-		step.add(Grant, "give role "+p.Pruner.Name+" the privilege that "+grant.Purpose, grant.SQL)
-		p.plan.add(step)
 	}
+	return nil
 }

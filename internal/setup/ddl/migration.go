@@ -1,0 +1,130 @@
+package ddl
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Publication describes the publication that a setup creates.
+type Publication struct {
+	Tables  []replication.Name
+	Updates bool // the relay is to see them
+	Keyless bool // a table has no replica identity, so publishing its updates or deletes would make them fail
+}
+
+// CreatePublication returns the statement that creates the relay's publication.
+func (s *Setup) CreatePublication(p Publication) string {
+	var tables []string
+	for _, name := range p.Tables {
+		tables = append(tables, name.SQL())
+	}
+	sql, operations := "CREATE PUBLICATION "+replication.Quote(s.Publication), "insert"
+	if len(tables) > 0 {
+		sql += " FOR TABLE " + strings.Join(tables, ", ")
+	}
+	if p.Updates && !p.Keyless {
+		operations += ", update"
+	}
+	return sql + " WITH (publish = '" + operations + "', publish_via_partition_root = true)"
+}
+
+const extendPublicationSQL = `DECLARE
+    missing regclass;
+BEGIN
+    IF NOT EXISTS (SELECT FROM pg_publication WHERE pubname = $publication) THEN
+        $create;
+    END IF;
+    FOR missing IN SELECT unnest(ARRAY[$tables]::regclass[])
+        EXCEPT SELECT format('%I.%I', schemaname, tablename)::regclass FROM pg_publication_tables WHERE pubname = $publication
+    LOOP
+        IF (SELECT bool_or(strpos(remark, $any_mark) > 0) AND NOT bool_or(strpos(remark, $own_mark) > 0)
+            FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid, obj_description(prrelid, 'pg_class') remark
+            WHERE pubname = $publication)
+        THEN
+            RAISE EXCEPTION 'publication % belongs to another relay: print this migration with another publication.name', $publication;
+        END IF;
+$keyless        EXECUTE format('ALTER PUBLICATION %I ADD TABLE %s', $publication, missing);
+    END LOOP;
+END`
+
+const keylessSQL = `        IF (SELECT pubupdate OR pubdelete FROM pg_publication WHERE pubname = $publication) THEN
+            RAISE EXCEPTION 'publication % must publish only inserts, because an outbox has no replica identity', $publication;
+        END IF;
+`
+
+// CreateOrExtendPublication is CreatePublication for a migration. A publication outlives its tables,
+// so it may exist in a database that was reset, or for an earlier tenant.
+func (s *Setup) CreateOrExtendPublication(p Publication) string {
+	var tables []string
+	for _, name := range p.Tables {
+		tables = append(tables, replication.Literal(name.SQL()))
+	}
+	guard := ""
+	if p.Keyless {
+		guard = keylessSQL
+	}
+	return do(strings.NewReplacer(
+		"$publication", replication.Literal(s.Publication),
+		"$create", s.CreatePublication(p),
+		"$tables", strings.Join(tables, ", "),
+		"$any_mark", replication.Literal(dbstate.MarkPrefix),
+		"$own_mark", replication.Literal(dbstate.Mark(s.Name)),
+	).Replace(strings.Replace(extendPublicationSQL, "$keyless", guard, 1)))
+}
+
+// FirstStartSQL returns a condition for a migration: nothing shows that the relay ever had a slot for the existing outboxes.
+func (s *Setup) FirstStartSQL(existing []replication.Name) string {
+	sql := fmt.Sprintf("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = %s)", replication.Literal(s.Name))
+	if len(existing) == 0 {
+		return sql
+	}
+	var tables []string
+	for _, name := range existing {
+		tables = append(tables, replication.Literal(name.SQL()))
+	}
+	return fmt.Sprintf(`%s
+        AND NOT EXISTS (SELECT FROM pg_publication WHERE pubname = %s)
+        AND NOT EXISTS (SELECT FROM unnest(ARRAY[%s]::regclass[]) t WHERE strpos(obj_description(t, 'pg_class'), %s) > 0)`,
+		sql, replication.Literal(s.Publication), strings.Join(tables, ", "), replication.Literal(dbstate.Mark(s.Name)))
+}
+
+// ForMigrationTools ends a statement with a semicolon, and lets no other of its lines end with one. Tools such as
+// goose split a file there, even inside a DO block. It joins such a line with the next, and drops comment lines.
+func ForMigrationTools(statement string) string {
+	var out strings.Builder
+	var quote rune // that is open
+	joined := false
+	for line := range strings.Lines(strings.TrimSuffix(strings.TrimSpace(statement), ";")) {
+		if quote == 0 && strings.HasPrefix(strings.TrimSpace(line), "--") {
+			continue
+		}
+		if joined {
+			line = " " + strings.TrimLeft(line, " ")
+		}
+		line, quote = withoutComment(line, quote)
+		if joined = quote == 0 && strings.HasSuffix(line, ";\n"); joined {
+			line = strings.TrimSuffix(line, "\n")
+		}
+		out.WriteString(line)
+	}
+	return out.String() + ";"
+}
+
+// withoutComment removes the comment at the end of a line, and returns the quote that is open after it.
+func withoutComment(line string, quote rune) (string, rune) {
+	for i, r := range line {
+		switch {
+		case r == quote:
+			quote = 0
+		case quote != 0:
+		case r == '\'' || r == '"':
+			quote = r
+		case strings.HasPrefix(line[i:], "--"):
+			return strings.TrimRight(line[:i], " ") + "\n", quote
+		}
+	}
+	return line, quote
+}

@@ -1,0 +1,73 @@
+package provision
+
+import (
+	"slices"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// isFirstStart is the rule that keeps a repeated setup from hiding a lost slot. A slot is useless without a
+// publication and a table, and a relay leaves traces in the progress table and its setup in the outbox's comment.
+func (p *planner) isFirstStart() bool {
+	switch {
+	case p.slot.State != dbstate.SlotMissing || p.rows == nil:
+		return false
+	case p.hasProgress():
+		for _, row := range p.rows {
+			if !row.AwaitsFirstStart {
+				return false
+			}
+		}
+		return p.slotRow == nil || p.slotRow.AwaitsFirstStart
+	case p.neverHadAnEvent():
+		return true
+	case slices.ContainsFunc(p.outboxes, func(t *table) bool { return t.HasMark(p.Script.Name) }):
+		return false
+	case p.publication == nil:
+		return true
+	}
+	_, hadSlot := p.publication.Slot()
+	return !hadSlot && len(p.outboxes) == 0 && len(p.wanted) > 0
+}
+
+// neverHadAnEvent recognizes a database that was built from a dump of the schema. Beside a publication, it requires the
+// progress table: without that, the position may be newer than events that were inserted and deleted at once.
+func (p *planner) neverHadAnEvent() bool {
+	return p.tracked && len(p.outboxes) > 0 && (p.publication == nil || p.tables[p.Script.Progress] != nil) &&
+		!slices.ContainsFunc(p.outboxes, func(t *table) bool { return !t.neverUsed })
+}
+
+// firstStartSQL is the decision as a condition. A migration makes it when it runs.
+func (p *planner) firstStartSQL() string {
+	switch {
+	case p.offline:
+		var existing []replication.Name
+		for _, t := range p.outboxes {
+			existing = append(existing, t.Name)
+		}
+		return p.Script.FirstStartSQL(existing)
+	case p.first:
+		return ddl.Always
+	}
+	return ddl.Never
+}
+
+// lostItsProgress reports a polled outbox that was relayed before, as in the database that a dump came from.
+func (p *planner) lostItsProgress(t *table) bool {
+	return !p.streams() && !p.hasProgress() && p.slot.State == dbstate.SlotMissing && t.hasPosition() && !t.neverUsed && t.HasMark(p.Script.Name)
+}
+
+// mark leaves the trace that survives a dump of the outbox alone.
+func (p *planner) mark(step *Step, t *table) {
+	if t.HasMark(p.Script.Name) || !t.Owned && !p.offline {
+		return
+	}
+	comment := dbstate.Mark(p.Script.Name)
+	if t.Access.Comment != "" {
+		comment = t.Access.Comment + "\n" + comment
+	}
+	step.optional = len(step.sql) == 0
+	step.add(Track, "record the relay's name in the comment of "+t.String(), "COMMENT ON TABLE "+t.SQL()+" IS "+replication.Literal(comment))
+}

@@ -1,0 +1,181 @@
+package provision
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// checkNamesAreFree rejects a slot, progress rows or a publication that belong to another relay.
+func (p *planner) checkNamesAreFree() error {
+	if p.offline {
+		return nil
+	}
+	return cmp.Or(p.checkRelayName(), p.checkPublicationName())
+}
+
+// checkRelayName rejects the name of a relay that reads only other tables.
+func (p *planner) checkRelayName() error {
+	if p.streams() && p.slot.Conflict != nil {
+		return p.slot.Conflict
+	}
+	if slices.ContainsFunc(p.outboxes, p.isOurs) {
+		return nil
+	}
+	name := p.Script.Name
+	const advice = "for a second relay, set -slot.name and -publication.name to names of its own"
+	for _, t := range p.unselected {
+		hasRow := p.hasRow(t.OID)
+		switch {
+		case hasRow && (t.Partition || p.wasSelected(&t.Table)):
+			return nil
+		case hasRow:
+			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to -table.include.list; "+
+				"if the table is retired and its events are sent, remove its progress row with %s",
+				name, t.Name, advice, progress.Store{Table: p.Script.Progress, Relay: name}.DeleteSQL(t.OID))
+		case p.slotRow != nil && t.publishedAny && t.HasMark(name):
+			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to -table.include.list, "+
+				"or remove it from the publication", name, t.Name, advice)
+		}
+	}
+	if slot := p.slot; p.streams() && slot.Slot != nil && slot.Active && p.publication == nil && !p.hasProgress() {
+		return fmt.Errorf("replication slot %q is being read by %s (pid %d), but not through publication %q; "+
+			"to take it over, set -publication.name to that reader's, and otherwise choose another -slot.name",
+			name, cmp.Or(slot.Holder, "another program"), slot.ActivePID, p.Script.Publication)
+	}
+	return nil
+}
+
+// isOurs reports whether an earlier setup gave the table to a relay of this name.
+func (p *planner) isOurs(t *table) bool {
+	hasRow := p.hasRow(t.OID)
+	return hasRow || p.slotRow != nil && t.HasMark(p.Script.Name)
+}
+
+// wasSelected recognizes an outbox that was renamed to make room for its successor: its sequence keeps the old name.
+func (p *planner) wasSelected(t *dbstate.Table) bool {
+	sequence, err := replication.ParseName(t.Position.Sequence)
+	former, _, found := strings.Cut(sequence.Table, "_"+p.Script.Position+"_seq")
+	return err == nil && found && p.Filter.Match(t.Schema, former)
+}
+
+// checkPublicationName keeps a new relay from adding its tables to a publication that others read. They would stop at
+// the first row of a table that they do not know. A publication that needs no change, such as Debezium's, can be shared.
+func (p *planner) checkPublicationName() error {
+	established := p.hasProgress() || p.slot.State != dbstate.SlotMissing
+	if !p.streams() || p.publication == nil || established || !slices.ContainsFunc(p.wanted, p.needsPublishing) {
+		return nil
+	}
+	conflict := func(reader string) error {
+		return fmt.Errorf("publication %q belongs to %s, which would also receive this relay's events; set -publication.name to a name of its own",
+			p.Script.Publication, reader)
+	}
+	if slot, recorded := p.publication.Slot(); recorded && slices.Contains(p.otherSlots, slot) {
+		return conflict("the relay with slot " + slot)
+	}
+	for _, t := range p.unselected {
+		switch relay := p.otherRelayOf(&t.Table); {
+		case !t.published:
+		case relay != "":
+			return conflict(fmt.Sprintf("relay %s of %s", relay, t.Name))
+		case len(p.otherSlots) > 0:
+			return conflict(fmt.Sprintf("a reader of %s, such as slot %s", t.Name, p.otherSlots[0]))
+		}
+	}
+	return nil
+}
+
+// otherRelayOf returns the name of another relay that was set up for a table, or "".
+func (p *planner) otherRelayOf(t *dbstate.Table) string {
+	for _, name := range t.MarkedBy() {
+		if name != p.Script.Name {
+			return name
+		}
+	}
+	return p.trackedByOthers[t.OID]
+}
+
+// lookAlikes returns the unselected tables that the application may be writing its events to.
+func (p *planner) lookAlikes() (names []replication.Name) {
+	for _, t := range p.unselected {
+		relayed := p.hasRow(t.OID)
+		if t.lookAlike && !relayed && !p.Filter.Excludes(t.Schema, t.Table.Table) && (p.Script.Implicit || p.otherRelayOf(&t.Table) == "") {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// warnAboutNewTables tells how the tables that the plan creates affect others.
+func (p *planner) warnAboutNewTables() {
+	if p.offline {
+		return
+	}
+	if at := slices.IndexFunc(p.wanted, (*table).isNew); at >= 0 {
+		if similar := p.lookAlikes(); similar != nil {
+			p.warn("%s is created empty, although the database has %s; if the application writes its events there, correct -table.include.list",
+				p.wanted[at].Name, joinNames(similar))
+		}
+	}
+	for _, pub := range p.widePublications {
+		if tables := p.createdWhere(func(schema string) bool { return pub.AllTables || slices.Contains(pub.Schemas, schema) }); tables != nil {
+			p.warn("publication %s also includes the new %s. A subscriber stops at their first change unless it has them: create them there "+
+				"and refresh its subscription, or limit that publication to the tables that it needs", pub.Name, joinNames(tables))
+		}
+	}
+	p.warnAboutWriters()
+	p.warnAboutOwner()
+}
+
+// createdWhere returns the new tables whose schema matches.
+func (p *planner) createdWhere(match func(schema string) bool) (names []replication.Name) {
+	for _, name := range p.createdTables {
+		if match(name.Schema) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (p *planner) warnAboutWriters() {
+	var writers []string
+	tables := p.createdWhere(func(schema string) bool {
+		others := slices.DeleteFunc(slices.Concat(p.defaultWriters[""], p.defaultWriters[schema]), func(name string) bool {
+			return slices.Contains(p.roleNames(), name)
+		})
+		writers = append(writers, others...)
+		return len(others) > 0
+	})
+	if tables != nil {
+		p.warn("default privileges also let %s write %s; revoke that from any role that must not add events or change the relay's progress",
+			strings.Join(distinct(writers), ", "), joinNames(tables))
+	}
+}
+
+func (p *planner) warnAboutOwner() {
+	var managers, statements []string
+	for _, name := range p.createdTables {
+		manager := p.managers[name.Schema]
+		if !p.schemas[name.Schema] {
+			manager = p.managers[""]
+		}
+		if manager == "" {
+			continue
+		}
+		managers = append(managers, manager)
+		if schema := "ALTER SCHEMA " + replication.Quote(name.Schema) + " OWNER TO " + replication.Quote(manager); !p.schemas[name.Schema] && !slices.Contains(statements, schema) {
+			statements = append(statements, schema)
+		}
+		statements = append(statements, "ALTER TABLE "+name.SQL()+" OWNER TO "+replication.Quote(manager))
+	}
+	if managers != nil {
+		p.warn("the new tables belong to %s, so the migrations and dumps of %s cannot use them. To change that: %s",
+			p.administrator, strings.Join(distinct(managers), " and "), repair.WithLockTimeout(strings.Join(statements, "; ")))
+	}
+}
