@@ -1,0 +1,80 @@
+// Package agreement_test checks that -setup, -check, the relay and the pruner agree about a database. For each state:
+//
+//  1. If -setup exits with 0, the application's role can insert, the relay becomes ready and delivers, and the pruner
+//     deletes. A second -setup changes nothing.
+//  2. -check predicts whether the relay starts, with the same exit code and cause. So does the pruner's -check.
+//  3. The printed repairs, executed as printed, reach a working relay in at most three rounds. Every committed event
+//     then arrives, unless a message said that it would not.
+//
+// To run more generated states, or one again:
+//
+//	go test ./test/agreement -timeout 30m -run Generated -seeds 500
+//	go test ./test/agreement -run Generated -first 317 -seeds 1
+package agreement_test
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"testing"
+
+	"go.uber.org/goleak"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+)
+
+var (
+	seeds     = flag.Uint64("seeds", 6, "number of generated states")
+	firstSeed = flag.Uint64("first", 1, "seed of the first generated state")
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(pgtest.WithShared(m))) }
+
+// A role's name selects how it authenticates.
+const hba = `local all all trust
+host all scram_a,scram_b,scram_c,scram_d 127.0.0.1/32 scram-sha-256
+host all elsewhere 127.0.0.1/32 reject
+host all all 127.0.0.1/32 trust
+`
+
+func TestNamedStates(t *testing.T) {
+	server := pgtest.New(t, pgserver.Config{Files: map[string][]byte{"pg_hba.conf": []byte(hba)}})
+	verifyAll(t, server, namedStates())
+}
+
+func TestGeneratedStates(t *testing.T) {
+	var states []state
+	for seed := range *seeds {
+		s := generate(*firstSeed + seed)
+		s.name = fmt.Sprintf("seed %d", *firstSeed+seed)
+		states = append(states, s)
+	}
+	verifyAll(t, pgtest.Shared(t), states)
+}
+
+// verifyAll runs more states at once than there are cores, because each one mostly waits.
+func verifyAll(t *testing.T, server *pgserver.Server, states []state) {
+	proctest.Build(t, procs.RelayPackage)
+	proctest.Build(t, procs.PrunerPackage)
+	var group errgroup.Group
+	group.SetLimit(min(3*runtime.NumCPU(), 12))
+	for _, s := range states {
+		group.Go(func() error {
+			t.Run(s.name, func(t *testing.T) {
+				on := server
+				if s.since > server.Major() {
+					on = pgtest.SharedSince(t, s.since)
+				}
+				newWorld(t, on, s).verify()
+			})
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,225 @@
+package agreement_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
+)
+
+const (
+	polling     = "mode=polling"
+	appOutbox   = "table.include.list=app.outbox"
+	progressRLS = `ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY`
+)
+
+func namedStates() []state {
+	states := slices.Concat(ordinaryStates(), accessStates(), loginStates(), optionStates(), neighborStates(), silentStates(), migrationStates())
+	for i := range states {
+		states[i].named = true
+	}
+	return states
+}
+
+func ordinaryStates() []state {
+	return []state{
+		{name: "empty database", quiet: true, complete: true},
+		{name: "empty database polled", options: []string{polling}, quiet: true, complete: true},
+		{name: "Debezium's slot and publication", quiet: true, complete: true, sql: []string{
+			plainOutbox, `CREATE TABLE orders (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES`, createSlot,
+		}, options: []string{"publication.name=dbz_publication"}},
+	}
+}
+
+func accessStates() []state {
+	return []state{
+		{name: "row-level security on the progress table", history: setUp, damage: []string{progressRLS}, exit: 2, says: []string{"row-level security"}, complete: true},
+		{name: "row-level security on the progress table, checked", history: setUp, damage: []string{progressRLS}, checkFirst: true,
+			says: []string{"row-level security"}, complete: true},
+		{name: "cached position", sql: []string{plainOutbox, identity + " (CACHE 20)"}, says: []string{"slot recovery is off", "caches"}},
+		{name: "position with an increment, polled", sql: []string{plainOutbox, identity + " (INCREMENT 50)"}, options: []string{polling},
+			exit: 2, says: []string{"increments by 50"}},
+		{name: "no CONNECT", sql: []string{noConnect}, options: []string{"pruner.database.user=$pruner"}, quiet: true, complete: true},
+		{name: "no CONNECT, checked", history: setUp, damage: []string{noConnect}, checkFirst: true, says: []string{"GRANT CONNECT"}, complete: true},
+		{name: "automatic row-level security", sql: []string{automaticRLS}, exit: 2, says: []string{"BYPASSRLS"}, omits: []string{"was not allowed"}},
+		{name: "automatic row-level security with a bypass", sql: []string{automaticRLS, relayRole + " BYPASSRLS"}, complete: true},
+		{name: "outbox in EXCEPT", since: 19, sql: []string{plainOutbox, `CREATE PUBLICATION outbox_relay FOR ALL TABLES EXCEPT (TABLE outbox)`, createSlot},
+			exit: 2, says: []string{"SET ALL TABLES"}},
+		{name: "administrator cannot grant REPLICATION", sql: []string{`CREATE ROLE $owner LOGIN CREATEROLE; ALTER DATABASE $db OWNER TO $owner`},
+			admin: "$owner", exit: 2, says: []string{"ADMIN OPTION", "pg_allow_replication"}, complete: true},
+	}
+}
+
+// rejectsHashedPasswords fails at commit, as Neon's control plane does.
+const rejectsHashedPasswords = `CREATE SCHEMA platform; CREATE TABLE platform.pending ();
+	CREATE FUNCTION platform.forward() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		IF EXISTS (SELECT FROM pg_authid WHERE rolname = '$relay' AND rolpassword IS NOT NULL) THEN
+			RAISE 'only plaintext passwords are supported' USING ERRCODE = 'XX000';
+		END IF;
+		RETURN NULL;
+	END $$;
+	CREATE CONSTRAINT TRIGGER forward AFTER INSERT ON platform.pending INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION platform.forward();
+	CREATE FUNCTION platform.arm() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO platform.pending DEFAULT VALUES; END $$;
+	CREATE EVENT TRIGGER arm ON ddl_command_end EXECUTE FUNCTION platform.arm()`
+
+const iamRole = `DO $$ BEGIN CREATE ROLE rds_iam; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$`
+
+func loginStates() []state {
+	return []state{
+		{name: "password that clients normalize differently", role: "scram_a", options: []string{"database.password=m²"},
+			exit: 2, refuses: true, says: []string{"password"}, omits: []string{"m²"}, decision: []string{"database.password=pässword"},
+			finally: func(w *world) {
+				if out, code := w.run("", "PGPASSWORD=pässword", "psql", "-X", "-d", w.url("$relay"), "-c", ""); code != 0 {
+					w.t.Errorf("psql cannot log in: %s", out)
+				}
+			}},
+		{name: "existing role with another password", role: "scram_b", sql: []string{relayRole + " PASSWORD 'old'"}, options: []string{"database.password=new"},
+			exit: 2, says: []string{"password authentication failed"}, stop: true},
+		{name: "login from another host only", role: "elsewhere", says: []string{"warning", "cannot log in from this host"}, stop: true},
+		{name: "server rejects hashed passwords", sql: []string{rejectsHashedPasswords}, options: []string{"database.password=secret"},
+			exit: 2, refuses: true, says: []string{"create the role"}, stop: true},
+		{name: "only the pruner uses IAM", sql: []string{iamRole},
+			options: []string{"database.password=secret", "pruner.database.user=$pruner", "pruner.database.auth=aws-iam"},
+			finally: func(w *world) {
+				w.require(`SELECT rolpassword IS NULL AND pg_has_role(oid, 'rds_iam', 'MEMBER') FROM pg_authid WHERE rolname = '$pruner'`)
+				w.require(`SELECT NOT pg_has_role('$relay', 'rds_iam', 'MEMBER')`)
+			}},
+		{name: "existing role without IAM", sql: []string{iamRole, relayRole}, options: []string{"database.auth=aws-iam"},
+			exit: 2, says: []string{"GRANT rds_iam"}, stop: true},
+	}
+}
+
+func optionStates() []state {
+	long := strings.Repeat("x", 64)
+	return []state{
+		{name: "options that need other columns", quiet: true, complete: true, options: []string{
+			"value.converter=bytearray", "table.fields.additional.placement=tenant:header,part:partition", "table.field.event.timestamp=created_at",
+		}},
+		{name: "options that no table fits", options: []string{"route.by.field=position"}, exit: 2, refuses: true, says: []string{"route.by.field"}, stop: true},
+		{name: "JSON null as headers", options: []string{"table.field.event.headers=headers"}, finally: func(w *world) {
+			w.exec(`INSERT INTO outbox (aggregatetype, aggregateid, type, payload, headers) VALUES ('order', '1', 'Placed', '0', 'null')`)
+		}},
+		{name: "headers in a text column", sql: []string{plainOutbox, `ALTER TABLE outbox ADD headers text DEFAULT '{"event-type": "Paid"}'`},
+			history: setUp, checkFirst: true, says: []string{"table.field.event.headers"}},
+		{name: "role name too long", role: long, exit: 2, refuses: true, says: []string{"63 bytes"}, stop: true},
+		{name: "table name too long", options: []string{"table.include.list=public." + long}, exit: 2, refuses: true, says: []string{"63 bytes"}, stop: true},
+		{name: "the application's URL", quiet: true, prepare: func(w *world) {
+			w.configure("database.url=" + w.url("$relay") + "&pool_max_conns=10&schema=public&connection_limit=5&x-migrations-table=versions")
+		}},
+	}
+}
+
+// otherService sets up a second relay, with its own role and outbox.
+func otherService(options ...string) func(*world) {
+	return func(w *world) {
+		args := []string{"-database.user", w.names.Replace("$other"), "-table.include.list", "billing.outbox", "-setup", "-setup.url", w.db.DSN}
+		for _, option := range options {
+			args = append(args, w.names.Replace(option))
+		}
+		if out, code := w.relayCommand(args...); code != 0 {
+			w.t.Fatalf("the other service's -setup exits with %d:\n%s", code, out)
+		}
+	}
+}
+
+func neighborStates() []state {
+	const billing = `CREATE SCHEMA billing; CREATE TABLE billing.outbox (` + columns + `)`
+	ownNames := []string{"slot.name=$db_own", "publication.name=own"}
+	listed := []string{"table.include.list=public.outbox"}
+	return []state{
+		{name: "another relay's publication", options: listed, prepare: otherService("-slot.name", "$db_billing"),
+			exit: 2, refuses: true, says: []string{"publication.name"}, decision: []string{"publication.name=own"}, quiet: true, complete: true},
+		{name: "another relay's progress rows", options: []string{listed[0], polling}, prepare: otherService(),
+			exit: 2, refuses: true, says: []string{"slot.name"}, decision: ownNames, complete: true},
+		{name: "another relay's slot row", sql: []string{billing}, options: listed, prepare: otherService("-publication.name", "billing"),
+			exit: 2, refuses: true, says: []string{"slot.name"}, decision: ownNames, complete: true},
+		{name: "another database's slot", prepare: func(w *world) {
+			pgtest.CreateDB(w.t, w.db.Server).Exec(w.t, w.names.Replace(createSlot))
+		}, exit: 2, refuses: true, says: []string{"slot.name"}, decision: ownNames, complete: true},
+		{name: "a replica's publication", sql: []string{`CREATE PUBLICATION everything FOR ALL TABLES`}, says: []string{"warning", "everything"}},
+		{name: "default privileges", sql: []string{`CREATE ROLE $other; ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO $other`},
+			says: []string{"warning", "$other"}},
+		{name: "the application owns the database", sql: []string{`ALTER DATABASE $db OWNER TO $app`}, says: []string{"warning", "OWNER TO"}},
+		{name: "a pruner with its own role", sql: []string{plainOutbox, relayRole, publication, createSlot}, prepare: func(w *world) {
+			sql, _ := w.run("", "outbox-pruner", "-database.url", w.url("$pruner"), "-print-sql")
+			w.psql(sql)
+			w.prunerOptions = []string{"-database.url", w.url("$pruner")}
+		}, finally: func(w *world) {
+			w.require(`SELECT NOT has_table_privilege('$relay', 'outbox', 'DELETE') AND NOT has_table_privilege('$relay', 'outbox_pruner', 'INSERT')
+				AND NOT pg_has_role('$relay', 'pg_read_all_stats', 'MEMBER')`)
+		}},
+	}
+}
+
+// dumpAndRestore replaces the database's content with a dump of it. The slot does not survive that.
+func dumpAndRestore(options ...string) func(*world) {
+	return func(w *world) {
+		if !slices.Contains(options, "--schema-only") {
+			w.write("postgres")
+		}
+		binaries, err := pgserver.FindComplete(w.t.Context(), w.db.Server.Major())
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		dump, code := w.run("", append([]string{filepath.Join(binaries.Dir, "pg_dump"), "-d", w.db.DSN}, options...)...)
+		if code != 0 {
+			w.t.Fatal(dump)
+		}
+		w.exec(dropSlot, `DROP PUBLICATION IF EXISTS outbox_relay; DROP TABLE outbox_relay, outbox_pruner; DROP SCHEMA app CASCADE`)
+		w.psql(dump)
+	}
+}
+
+func silentStates() []state {
+	const staging = `CREATE SCHEMA staging; CREATE TABLE staging.outbox (` + columns + `)`
+	listed, inApp := []string{"table.include.list=public.outbox"}, []string{"app.outbox"}
+	return []state{
+		{name: "look-alike beside an explicit list", sql: []string{staging}, options: listed, says: []string{"warning", "staging.outbox"}, stop: true},
+		{name: "look-alike beside an explicit list, checked", sql: []string{staging}, options: listed, history: setUp, checkFirst: true,
+			says: []string{"staging.outbox"}},
+		{name: "restored schema", options: []string{appOutbox}, tables: inApp, history: relayed, prepare: dumpAndRestore("--schema=app"),
+			exit: 2, says: []string{"replication slot"}, complete: true},
+		{name: "restored schema, polled", options: []string{appOutbox, polling}, tables: inApp, history: relayed, prepare: dumpAndRestore("--schema=app"),
+			complete: true},
+		{name: "schema-only dump", options: []string{appOutbox}, tables: inApp, history: setUp, prepare: func(w *world) {
+			dumpAndRestore("--schema-only")(w)
+			w.empty = true
+		}, quiet: true, complete: true},
+		{name: "pooler without replication", sql: []string{relayRole}, prepare: func(w *world) {
+			w.configure("database.url="+pooler.Start(w.t, w.db.Server)(w.db.Name), "database.user=postgres")
+		}, exit: 2, says: []string{"-mode polling"}, stop: true},
+	}
+}
+
+// migrate runs -print-ddl=migration as goose does: in one transaction, and split after each line that ends in a semicolon.
+func migrate(w *world) {
+	sql, code := w.relayCommand("-print-ddl=migration")
+	if code != 0 {
+		w.t.Fatal(sql)
+	}
+	w.exec("BEGIN")
+	w.exec(strings.SplitAfter(sql, ";\n")...)
+	w.exec("COMMIT")
+	w.require(`SELECT EXISTS (SELECT FROM outbox_relay)`)
+}
+
+func migrationStates() []state {
+	const done = "nothing was changed"
+	long := "public." + strings.Repeat("x", 63)
+	return []state{
+		{name: "migration after a reset", sql: []string{relayRole}, prepare: func(w *world) {
+			migrate(w)
+			w.exec(`DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
+			migrate(w)
+		}, says: []string{done}, complete: true},
+		{name: "migration with the longest name", sql: []string{relayRole}, options: []string{"table.include.list=" + long}, tables: []string{long},
+			prepare: migrate, says: []string{done}, complete: true},
+		{name: "migration of an existing outbox", sql: []string{relayRole, plainOutbox}, options: []string{"slot.recover=true"},
+			prepare: migrate, says: []string{done}, complete: true},
+		{name: "migration of an existing outbox with Debezium's slot", sql: []string{relayRole, plainOutbox, publication, createSlot},
+			prepare: migrate, complete: true},
+	}
+}

@@ -1,0 +1,371 @@
+package agreement_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+const maxRounds = 3
+
+// verify plays the operator, who does only what the programs print.
+func (w *world) verify() {
+	if !w.empty {
+		w.write("postgres")
+	}
+	promised := false // by an exit code 0 of -setup
+	if !w.checkFirst {
+		promised = w.firstSetup()
+		if w.stop {
+			return
+		}
+	}
+	for round := 0; ; round++ {
+		prediction := w.check("outbox-relay", w.args...)
+		if w.checkFirst && round == 0 {
+			w.expect(prediction.output)
+		}
+		running := w.launch()
+		result := w.observe(running, &prediction)
+		w.compare("relay", prediction, result)
+		if result.works {
+			w.verifyDelivery(running)
+			w.verifyPruner(promised)
+			if w.finally != nil {
+				w.finally(w)
+			}
+			return
+		}
+		switch {
+		case promised:
+			w.t.Fatalf("-setup exited with 0, but the relay does not work: %s", result.cause)
+		case round == maxRounds:
+			w.t.Fatalf("the relay does not work after %d rounds of repairs: %s", round, result.cause)
+		case running.Running():
+			running.Stop(w.t)
+		}
+		if prediction.ExitCode == 0 {
+			promised = w.followReadiness(result.cause)
+		} else {
+			promised = w.repair(prediction)
+		}
+	}
+}
+
+// firstSetup reports whether -setup exits with 0. If it does not, its SQL is executed.
+func (w *world) firstSetup() bool {
+	before := w.catalog()
+	out, code := w.setup(w.admin)
+	if code != 0 && code != 2 || w.named && code != w.exit {
+		w.t.Fatalf("-setup exits with %d", code)
+	}
+	if w.refuses && w.catalog() != before {
+		w.t.Errorf("-setup changed the database before it refused:\n%s\nbecame:\n%s", before, w.catalog())
+	}
+	w.expect(out)
+	switch {
+	case w.stop:
+	case code == 0:
+		w.verifySetup()
+	case w.decision != nil:
+		if out, code = w.setup(w.admin); code != 0 {
+			w.t.Fatalf("after the decision, -setup exits with %d:\n%s", code, out)
+		}
+		w.verifySetup()
+	default:
+		w.runPrintedSQL(out)
+	}
+	return code == 0
+}
+
+// expect applies a named state's expectations to the output of its first command.
+func (w *world) expect(out string) {
+	for _, phrase := range w.says {
+		if !strings.Contains(out, w.names.Replace(phrase)) {
+			w.t.Errorf("the first command does not say %q", phrase)
+		}
+	}
+	for _, phrase := range w.omits {
+		if strings.Contains(out, w.names.Replace(phrase)) {
+			w.t.Errorf("the first command says %q", phrase)
+		}
+	}
+	if w.quiet && strings.Contains(out, "warning") {
+		w.t.Error("an ordinary setup prints a warning")
+	}
+	if w.t.Failed() {
+		w.t.FailNow()
+	}
+	w.configure(w.decision...)
+}
+
+// verifySetup follows an exit code 0.
+func (w *world) verifySetup() {
+	before := w.catalog()
+	if out, code := w.setup(""); code != 0 || !strings.Contains(out, "nothing was changed") || w.catalog() != before {
+		w.t.Fatalf("a second -setup exits with %d, or changes something", code)
+	}
+	w.require(`SELECT has_database_privilege('$app', current_database(), 'CONNECT')`)
+	w.write("$app")
+}
+
+type finding struct {
+	Check   string
+	Level   string
+	Message string
+	Repair  string
+	Then    string
+}
+
+type report struct {
+	ExitCode int `json:"exit_code"`
+	Checks   []finding
+	output   string
+}
+
+func (r *report) errors() []finding { return r.findings("error") }
+
+func (r *report) findings(level string) []finding {
+	return slices.DeleteFunc(slices.Clone(r.Checks), func(f finding) bool { return f.Level != level })
+}
+
+// explains reports whether the text gives the cause of one of the report's errors or, if it has none, of a warning.
+func (r *report) explains(text string) bool {
+	const significant = 50
+	problems := r.errors()
+	if r.ExitCode == 0 {
+		problems = r.findings("warning")
+	}
+	return slices.ContainsFunc(problems, func(f finding) bool {
+		cause := strings.TrimPrefix(strings.TrimPrefix(f.Message, keepsPolling), unprotected)
+		return strings.Contains(text, cause[:min(len(cause), significant)])
+	})
+}
+
+const unprotected = "the relay would stream, but is not protected against a lost or replaced slot: "
+
+// keepsPolling begins the one kind of error with which the relay delivers: it cannot reach the mode that was asked for.
+const keepsPolling = "the relay would keep polling instead of switching to replication: "
+
+func (r *report) keepsPolling() bool {
+	return slices.ContainsFunc(r.errors(), func(f finding) bool { return strings.HasPrefix(f.Message, keepsPolling) })
+}
+
+func (w *world) check(program string, args ...string) (r report) {
+	var code int
+	r.output, code = w.run("", slices.Concat([]string{program}, args, []string{"-check", "-check.format", "json"})...)
+	if err := json.Unmarshal([]byte(r.output), &r); err != nil || code != r.ExitCode {
+		w.t.Fatalf("%s -check exits with %d: %v\n%s", program, code, err, r.output)
+	}
+	fmt.Fprintf(&w.printed, "%s -check (exit code %d):\n", program, code)
+	for _, f := range r.Checks {
+		if f.Level != "ok" && !strings.Contains(f.Check, "max_slot_wal_keep_size") && !strings.HasPrefix(f.Check, "kafka.") {
+			fmt.Fprintf(&w.printed, "  %+v\n", f)
+		}
+	}
+	return r
+}
+
+// outcome is what became of a start.
+type outcome struct {
+	works bool
+	code  int // 0 if the program keeps running
+	cause string
+}
+
+func (w *world) launch() *proctest.Relay {
+	return proctest.Launch(w.t, procs.Config{Args: w.args, Env: w.env, Dir: w.dir})
+}
+
+// observe waits until the relay exits, is ready and has delivered a new event of each outbox, or
+// is held up for a reason that -check has predicted.
+func (w *world) observe(running *proctest.Relay, prediction *report) (result outcome) {
+	var probes []int
+	var addr string
+	wait.Until(w.t, timeout, "the relay works or says why not", func(ctx context.Context) (err error) {
+		if !running.Running() {
+			result.code = running.AwaitEnd(w.t, timeout)
+			result.cause = loggedErrors(running.Stderr())
+			return nil
+		}
+		if addr == "" {
+			if addr, err = running.WaitAddr(ctx); err != nil {
+				return err
+			}
+		}
+		status, body, err := procs.Get(ctx, addr, "/readyz")
+		switch result.cause = string(body); {
+		case err != nil:
+			return err
+		case status != http.StatusOK && prediction != nil && prediction.explains(result.cause) && strings.Contains(running.Stderr(), `"message":"streaming"`):
+			return nil
+		case prediction != nil && prediction.keepsPolling() && strings.Contains(running.Stderr(), `"message":"streaming"`):
+			if result.cause = loggedErrors(running.Stderr()); prediction.explains(result.cause) {
+				return nil
+			}
+			return errors.New("it polls, and has not logged the predicted obstacle")
+		case status != http.StatusOK:
+			return errors.New("it is not ready: " + result.cause)
+		case probes == nil:
+			probes = w.write("postgres")
+		}
+		if result.works = w.arrived(probes); !result.works {
+			return fmt.Errorf("it is ready, but events %v have not arrived", probes)
+		}
+		return nil
+	})
+	for line := range strings.Lines(running.Stderr()) {
+		if !strings.Contains(line, `"level":"info"`) {
+			w.printed.WriteString("relay: " + line)
+		}
+	}
+	return result
+}
+
+// loggedErrors decodes the errors of a JSON log, and keeps its other lines.
+func loggedErrors(log string) (text string) {
+	for line := range strings.Lines(log) {
+		var entry struct{ Error string }
+		if json.Unmarshal([]byte(line), &entry) != nil {
+			entry.Error = line
+		}
+		text += entry.Error + "\n"
+	}
+	return strings.TrimSpace(text)
+}
+
+// compare is the second property. A relay that starts but is not ready may do with a warning.
+func (w *world) compare(program string, prediction report, result outcome) {
+	switch {
+	case result.works && prediction.ExitCode != 0, result.code != 0 && result.code != prediction.ExitCode:
+		w.t.Fatalf("-check exits with %d, but the %s's outcome is %+v", prediction.ExitCode, program, result)
+	case !result.works && !prediction.explains(result.cause):
+		w.t.Fatalf("-check gives another cause than the %s: %s", program, result.cause)
+	}
+}
+
+// repair executes the repairs of a report's errors. It reports whether the last one was a -setup that exited with 0.
+func (w *world) repair(r report) (promised bool) {
+	var done []string
+	for _, f := range r.errors() {
+		if f.Repair == "" || slices.Contains(done, f.Repair) {
+			continue
+		}
+		done, promised = append(done, f.Repair), false
+		switch {
+		case strings.HasPrefix(f.Repair, "outbox-relay "):
+			promised = w.runPrintedSetup(f.Repair)
+		case strings.HasPrefix(f.Repair, "-"):
+			w.args = append(w.args, w.words(f.Repair)...)
+		default:
+			w.psql(f.Repair)
+		}
+	}
+	if done == nil {
+		w.t.Fatal("-check prints no repair")
+	}
+	return promised
+}
+
+// followReadiness does what /readyz says, and reports whether that was a -setup that exited with 0.
+func (w *world) followReadiness(body string) (promised bool) {
+	fmt.Fprintln(&w.printed, "/readyz:", body)
+	w.runPrintedSQL(body + "\n")
+	return strings.Contains(body, "-setup") && w.runPrintedSetup(w.setupCommand())
+}
+
+func (w *world) setupCommand() string {
+	return "outbox-relay " + strings.Join(w.args, " ") + ` -setup -setup.url "$ADMIN_URL"`
+}
+
+// runPrintedSetup keeps the command's options for the relay, as the operator is told to.
+func (w *world) runPrintedSetup(command string) (promised bool) {
+	out, code := w.run("", "bash", "-c", command)
+	fmt.Fprintf(&w.printed, "%s (exit code %d):\n%s", command, code, out)
+	words := w.words(command)
+	w.args = words[1:slices.Index(words, "-setup")]
+	if code == 0 {
+		w.verifySetup()
+	} else {
+		w.runPrintedSQL(out)
+	}
+	return code == 0
+}
+
+func (w *world) words(command string) []string {
+	out, _ := w.run("", "bash", "-c", `printf '%s\n' `+command)
+	return strings.Split(strings.TrimSpace(out), "\n")
+}
+
+var printedSQL = regexp.MustCompile(`run:\n((?:\t.*;\n)+)`)
+
+func (w *world) runPrintedSQL(out string) {
+	for _, match := range printedSQL.FindAllStringSubmatch(out, -1) {
+		w.psql(match[1])
+	}
+}
+
+var disclaimer = regexp.MustCompile(`(will not be|would not be|are not) (sent|relayed)|never reach the slot|are sent only if`)
+
+// verifyDelivery requires the events from before the working relay's start.
+func (w *world) verifyDelivery(running *proctest.Relay) {
+	if !w.complete && disclaimer.MatchString(w.printed.String()+running.Stderr()) {
+		return
+	}
+	var events []int
+	for n := range w.written {
+		events = append(events, n+1)
+	}
+	wait.Until(w.t, timeout, "every event arrives", func(context.Context) error {
+		if !w.arrived(events) {
+			return fmt.Errorf("of %d, only these have: %v", w.written, w.delivered)
+		}
+		return nil
+	})
+}
+
+func (w *world) prunerArgs() []string {
+	args := append([]string{"-config", configFile}, w.prunerOptions...)
+	if i := slices.Index(w.args, "-table.field.position"); i >= 0 {
+		args = append(args, w.args[i:i+2]...)
+	}
+	return args
+}
+
+func (w *world) prune(args ...string) outcome {
+	out, code := w.run("", slices.Concat([]string{"outbox-pruner", "-once"}, w.prunerArgs(), args)...)
+	return outcome{works: code == 0, code: code, cause: loggedErrors(out)}
+}
+
+// verifyPruner compares the pruner with its -check. After a successful -setup, it must delete a delivered row of each outbox.
+func (w *world) verifyPruner(promised bool) {
+	prediction, result := w.check("outbox-pruner", w.prunerArgs()...), w.prune()
+	w.compare("pruner", prediction, result)
+	if !promised {
+		return
+	}
+	// Older rows may lack a proof, and the newest one stays.
+	events := w.write("postgres")
+	wait.Until(w.t, timeout, "the pruner deletes", func(context.Context) error {
+		if !result.works {
+			w.t.Fatalf("-setup exited with 0, but the pruner does not work: %s", result.cause)
+		}
+		for i, table := range w.tables {
+			if w.holds(fmt.Sprintf(`SELECT count(*) > 0 FROM %s WHERE payload = '%d'`, table, events[i])) {
+				w.write("postgres")
+				result = w.prune()
+				return fmt.Errorf("%s still has event %d", table, events[i])
+			}
+		}
+		return nil
+	})
+}
