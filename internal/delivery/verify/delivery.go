@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -68,7 +69,7 @@ func (d *Database) AwaitDelivery(ctx context.Context) (err error) {
 
 const slotDeliverySQL = `SELECT active, coalesce(confirmed_flush_lsn >= $3::text::pg_lsn, false), coalesce(catalog_xmin::text, ''),
 		EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $2)
-	FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND database = current_database() AND wal_status IS DISTINCT FROM 'lost'`
+	FROM pg_catalog.pg_replication_slots s WHERE slot_name = $1 AND database = current_database() AND NOT ` + dbstate.SlotLostSQL
 
 func (d *Database) slotDelivery(ctx context.Context, conn *pgx.Conn) (delivery, error) {
 	slot := d.cfg.Replication.Slot

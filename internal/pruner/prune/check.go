@@ -3,7 +3,11 @@ package prune
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
@@ -47,6 +51,7 @@ func Check(ctx context.Context, cfg Config) report.Report {
 		s.addFindings(&found)
 		usesSlot = usesSlot || s.evidence != nil && len(s.progress) < len(cfg.Slots)
 	}
+	r.checkDeletes(ctx, &found)
 	if usesSlot {
 		r.checkOptionalGrants(ctx, &found)
 	}
@@ -83,6 +88,28 @@ func (s *pass) addFindings(found *findings) {
 			found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to -slot.name if its consumer needs the rows", slot, t.Table))
 		}
 	})
+}
+
+// checkDeletes covers the DELETE, which a read-only check cannot try. A pass that removes whole partitions may never need it.
+func (r *round) checkDeletes(ctx context.Context, found *findings) {
+	passes := slices.DeleteFunc(slices.Clone(r.passes), func(s *pass) bool { return s.err != nil })
+	var oids []uint32
+	for _, s := range passes {
+		oids = append(oids, s.table.OID)
+	}
+	problems, err := query(ctx, &r.session, func(ctx context.Context, conn *pgx.Conn) (map[uint32]error, error) {
+		return dbstate.CheckDeletes(ctx, conn, oids)
+	})
+	found.fail(checkTable, err)
+	for _, s := range passes {
+		for _, problem := range daemon.Apart(problems[s.table.OID]) {
+			finding := report.Failure(checkTable, problem, daemon.Human)
+			if s.table.Partitioned && r.cfg.Partitions != Keep {
+				finding.Level, finding.Code = report.Warning, 0
+			}
+			found.append(finding)
+		}
+	}
 }
 
 // checkStatePrivileges covers writing, which a read-only check cannot try.

@@ -3,8 +3,8 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -14,7 +14,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
@@ -78,9 +77,8 @@ func (n *notes) abandonedSlot(ctx context.Context) error {
 		return nil
 	}
 	usage, err := n.SlotUsage(ctx)
-	var unused *replication.Remedy
-	if usage != nil && errors.As(source.UnusedSlotError(n.Replication.Slot), &unused) {
-		n.warn("slot", strings.Join(unused.SQL, "; "), "%v (%d bytes now)", unused.Err, usage.RetainedBytes)
+	if usage != nil {
+		n.warnAbout("slot", fmt.Errorf("%w (%d bytes now)", source.UnusedSlotError(n.Replication.Slot), usage.RetainedBytes))
 	}
 	return err
 }

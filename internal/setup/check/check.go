@@ -144,6 +144,13 @@ func (n *notes) warn(check, repair, format string, args ...any) {
 	n.add(Finding{Check: check, Level: Warning, Message: fmt.Sprintf(format, args...), Repair: repair})
 }
 
+// warnAbout is warn for an error that may have a repair.
+func (n *notes) warnAbout(check string, err error) {
+	f := report.Failure(check, err, 0)
+	f.Level = Warning
+	n.add(f)
+}
+
 // fail records an error, or each of those that are joined in it. Their remedy is fallback,
 // unless they have their own.
 func (n *notes) fail(check string, err error, fallback ...string) {

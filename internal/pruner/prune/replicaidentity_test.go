@@ -1,0 +1,33 @@
+package prune_test
+
+import (
+	"cmp"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+)
+
+func TestCheckPredictsDeleteWithoutReplicaIdentity(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, tableDDL)
+	r.exec(`ALTER TABLE outbox REPLICA IDENTITY NOTHING; CREATE PUBLICATION replica FOR ALL TABLES`)
+	r.createSlot(r.slot)
+	_, role := r.role()
+	checked := prune.Check(r.ctx(), r.config(role))
+	stop := r.follow()
+	first := r.pass(role)
+	r.insert(1)
+	err := cmp.Or(first, r.pass(role))
+	stop()
+	if err == nil || checked.ExitCode != daemon.Code(err) {
+		t.Fatalf("the check ends with %d, and a pass with %d: %v", checked.ExitCode, daemon.Code(err), err)
+	}
+	for _, finding := range checked.Checks {
+		r.exec(finding.Repair)
+	}
+	r.mustPass(role)
+	if code := prune.Check(r.ctx(), r.config(role)).ExitCode; code != daemon.OK {
+		t.Errorf("after the repair, the check ends with %d", code)
+	}
+}
