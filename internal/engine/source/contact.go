@@ -33,7 +33,7 @@ func (v *view) sampled(err error) {
 func (v *view) unreachable() error {
 	switch silence := time.Since(v.contactAt); {
 	case v.reader != nil && !v.reader.MaySend():
-		return errors.New("PostgreSQL has not confirmed in time that this relay is still the leader, so sending is paused")
+		return errors.New("PostgreSQL has sent nothing recent to prove that this relay still leads, so sending is paused")
 	case v.reader == nil && !v.contactAt.IsZero() && silence > contactLimit:
 		return fmt.Errorf("PostgreSQL has not responded for %s", silence.Round(time.Second))
 	}
