@@ -80,7 +80,7 @@ func audit(ctx context.Context, s *settings.Settings, p daemon.Process, command 
 	terminal := terminalOnly(p.Stderr)
 	defer fmt.Fprint(terminal, eraseLine)
 	config := auditConfig(s, reader, terminal)
-	config.Source, config.Command = database, command
+	config.Source, config.Command, config.OrderBy = database, command, source.Replication.Selection.OrderBy
 	return verify.Run(ctx, config)
 }
 

@@ -28,7 +28,7 @@ func TestAvroExample(t *testing.T) {
 	g.next(t) // event
 	record := kafkatest.Read(t, []string{g.brokers}, kafkatest.Count(1), topic)[0]
 	g.stop(t)
-	g.db.Exec(t, `SELECT pg_drop_replication_slot('outbox_relay')`)
+	g.db.Exec(t, `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()`)
 
 	client, err := sr.NewClient(sr.URLs(registry.URL()))
 	if err != nil {

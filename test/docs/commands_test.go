@@ -32,7 +32,7 @@ var files = map[string]string{
 		"value.converter=org.apache.kafka.connect.storage.StringConverter\n",
 	"outbox-relay.conf":  "bootstrap.servers=kafka:9092\n",
 	"outbox-pruner.conf": "slot.name=outbox_relay\n",
-	"outbox.conf":        "retention=7d\n",
+	"outbox.conf":        "retention=7d\nerrors.tolerance=all\nerrors.deadletterqueue.topic.name=dead\n",
 }
 
 // harmless are the programs of a command line as functions of the shell. The relay prints what its options come to; the

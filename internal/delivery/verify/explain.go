@@ -29,7 +29,11 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		report.add(t.TopicReport)
 	}
 	if report.Total.DeadLettered > 0 {
-		report.DeadLetterCommand = commandLine(a.cfg.Command, "-resend", ResendDeadLetters)
+		args := []string{"-resend", ResendDeadLetters}
+		if a.cfg.OrderBy != "" {
+			args = append(args, "-snapshot.order.by", a.cfg.OrderBy)
+		}
+		report.DeadLetterCommand = commandLine(a.cfg.Command, args...)
 	}
 	return report, nil
 }

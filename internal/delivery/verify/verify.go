@@ -82,6 +82,7 @@ type Config struct {
 	Envelope  Envelope
 	// Command is the program and its options, to which the report appends those of -resend.
 	Command   []string
+	OrderBy   string         // -snapshot.order.by, which Command lacks
 	Progress  func(Progress) // optional
 	ChunkRows int            // 0 for the default
 }
