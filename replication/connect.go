@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
 	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
@@ -154,8 +155,9 @@ func (l *Link) connectReplication(ctx context.Context) error {
 
 // connectError says what was tried, without a password, and what the operator can do.
 func connectError(config *pgx.ConnConfig, err error) error {
-	hint := connectHint(config, err)
-	err = fmt.Errorf("connect to PostgreSQL as %s, database %s: %w", config.User, cmp.Or(config.Database, config.User), attempts{err})
+	hint, lines := connectHint(config, err)
+	database := cmp.Or(config.Database, config.User)
+	err = fmt.Errorf("connect to PostgreSQL as %s, database %s: %w", config.User, database, attempts{err})
 	if Reason(err) == "privilege" {
 		return deniedLogin(config, err)
 	}
@@ -163,7 +165,9 @@ func connectError(config *pgx.ConnConfig, err error) error {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
 			"upgrade it, connect to PostgreSQL directly or use -mode polling. Remove any other rejected parameter from the connection string", err))
 	}
-	err = fmt.Errorf("%w%s", err, hint)
+	if err = fmt.Errorf("%w%s", err, hint); len(lines) > 0 {
+		err = repair.Command(err, lines...)
+	}
 	if Reason(err) == "undefined_object" { // a parameter that the server does not know
 		return configuration("connection_string", err)
 	}
@@ -197,17 +201,17 @@ func (a attempts) Unwrap() error { return a.error }
 func CloseSQL(conn *pgx.Conn) error { return pgsession.Close(conn) }
 
 // connectHint says what the operator can do about a connection that failed, with
-// the options' names.
-func connectHint(config *pgx.ConnConfig, err error) string {
+// the options' names. The hint may introduce lines for pg_hba.conf.
+func connectHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	switch Reason(err) {
 	case "auth":
 		return authHint(config, err)
 	case "tls":
-		return tlsHint(config, err)
+		return tlsHint(config, err), nil
 	case "no_database":
-		return "; set the database name in -database.url or with -database.dbname"
+		return "; set the database name in -database.url or with -database.dbname", nil
 	}
-	return ""
+	return "", nil
 }
 
 // isPooler reports what PgBouncer answers to the parameters of a connection that it
@@ -219,10 +223,10 @@ func isPooler(err error) bool {
 
 // authHint looks at the server's words too: one SQLSTATE stands for a wrong
 // password, a missing certificate and every missing line in pg_hba.conf.
-func authHint(config *pgx.ConnConfig, err error) string {
+func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
-		return ""
+		return "", nil
 	}
 	kind := "hostssl"
 	if refusedTLS(err) {
@@ -231,20 +235,20 @@ func authHint(config *pgx.ConnConfig, err error) string {
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
 	switch {
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
-		return fmt.Sprintf("; create the role %q with outbox-relay -setup, or set another with -database.user or in -database.url", config.User)
+		return fmt.Sprintf("; create the role %q with outbox-relay -setup, or set another with -database.user or in -database.url", config.User), nil
 	case strings.Contains(pg.Message, "client certificate"), strings.Contains(pg.Message, "certificate authentication failed"):
-		return fmt.Sprintf("; set -database.sslcert and -database.sslkey to a certificate for role %q, signed by a CA in the server's ssl_ca_file", config.User)
+		return fmt.Sprintf("; set -database.sslcert and -database.sslkey to a certificate for role %q, signed by a CA in the server's ssl_ca_file", config.User), nil
 	case strings.Contains(pg.Message, "no encryption"), strings.Contains(pg.Message, "SSL off"):
-		return "; pg_hba.conf may require TLS: try -database.sslmode verify-full, or add this line to it:\n\t" + line
+		return "; pg_hba.conf may require TLS: try -database.sslmode verify-full, or add this line to it", []string{line}
 	case sentIAMToken(err):
-		return iamHint(config)
+		return iamHint(config), nil
 	case strings.Contains(pg.Message, "pg_hba.conf"):
-		return "; add this line to pg_hba.conf:\n\t" + line
+		return "; add this line to pg_hba.conf", []string{line}
 	}
 	if config.Password == "" {
-		return "; no password was given: set -database.password.file or PGPASSWORD, and check that pg_hba.conf has a line such as:\n\t" + line
+		return "; no password was given: set -database.password.file or PGPASSWORD, and check that pg_hba.conf has a line such as", []string{line}
 	}
-	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (outbox-relay -setup creates it), and that pg_hba.conf has a line such as:\n\t" + line
+	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (outbox-relay -setup creates it), and that pg_hba.conf has a line such as", []string{line}
 }
 
 // sentIAMToken reports whether the password of a failed connection was an RDS IAM token.

@@ -44,8 +44,8 @@ func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "'
 func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 	reading := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Snapshot: exported, Settings: pgsession.Settings{
 		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
-		// The reader may wait for Kafka or for the user. Its locks block no writer.
-		pgsession.IdleInTransaction: "0", "tcp_user_timeout": "0",
+		// The reader may wait for Kafka or for the user. Its locks block no writer, and ReadRows restores the limit.
+		pgsession.IdleInTransaction: "0",
 	}}
 	if err := reading.Begin(ctx, conn); err != nil {
 		return fmt.Errorf("begin a read-only transaction: %w", err)
@@ -53,32 +53,32 @@ func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 	return nil
 }
 
-// ReadRows hands on the rows that a query finds in a table, as text and one by one: neither
-// side collects them. The extended protocol takes one statement only, whatever a condition of
-// the operator's holds. do may keep nothing of what it is given.
+// ReadRows hands on the rows that a query finds in a table, as text and one by one, with
+// bounded memory. It accepts one statement only, whatever a condition of the operator's holds.
+// do may block for any time, and may keep nothing of what it is given. After an error, the
+// connection must be closed.
 func ReadRows(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, sql string, do func([]schema.Datum) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	const idle = 'I'
+	if conn.PgConn().TxStatus() == idle {
+		return pgsession.Tx{Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) error { return ReadRows(ctx, conn, rel, sql, do) })
+	}
 	defer rowlimit.Enable(conn.PgConn())()
-	result := conn.PgConn().ExecParams(ctx, sql, nil, nil, nil, nil)
 	values := make([]schema.Datum, len(rel.Columns))
-	for result.NextRow() {
-		for i, b := range result.Values() {
+	var doErr error
+	err := pgsession.ReadRows(ctx, conn, sql, func(row [][]byte) error {
+		for i, b := range row {
 			values[i] = schema.Datum{Kind: schema.Text, Bytes: b}
 			if b == nil {
 				values[i].Kind = schema.Null
 			}
 		}
-		if err := do(values); err != nil {
-			cancel()       // what is still coming must not be read to its end
-			result.Close() //nolint:errcheck // it says that it was canceled
-			return err
-		}
-	}
-	if _, err := result.Close(); err != nil {
+		doErr = do(values)
+		return doErr
+	})
+	if err != nil && doErr == nil {
 		return Reading(rel, err)
 	}
-	return nil
+	return doErr
 }
 
 // ColumnsSQL names the columns as a SELECT takes them: the stream may have fewer than the table.
@@ -99,6 +99,8 @@ func Reading(rel *schema.Relation, err error) error {
 	case errors.As(err, &long):
 		return human("row_too_large", fmt.Errorf("%w: a row is %d MB, above the limit of %d MB. Find it with octet_length(column::text), then shorten or delete it",
 			err, long.ActualBodyLen>>20, maxMessage>>20))
+	case errors.Is(err, pgsession.ErrUnstableRows):
+		return configuration("condition", err)
 	case Reason(err) == "privilege":
 		return fmt.Errorf("%w; if the table uses row-level security, give the role BYPASSRLS or make it the table's owner", err)
 	}

@@ -4,73 +4,88 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// HeartbeatInterval is how often a client that holds a lock, and has nothing to send, shows the server that it is alive.
-const HeartbeatInterval = time.Second
+const (
+	// HeartbeatInterval is how often a client that holds a lock, and has nothing to send, shows the server that it is alive.
+	HeartbeatInterval = time.Second
+	// heldFor is how long an answered ping proves the lock. It leaves time to stop before the server's limits expire.
+	heldFor = IdleLimit - HeartbeatInterval
+)
 
 // Heartbeat keeps an otherwise idle connection within IdleLimit, so that the server releases its locks
 // only if the process has vanished or is frozen. The connection must not be used until Stop returns.
 type Heartbeat struct {
-	stop func()
-	done chan struct{}
-
-	mu       sync.Mutex
-	answered time.Time // when the last ping that was answered had been sent
-	err      error
+	held     context.Context
+	lose     context.CancelCauseFunc
+	answered atomic.Pointer[time.Time] // when the last ping that was answered had been sent
+	stop     func()
+	done     chan struct{}
 }
 
-// StartHeartbeat calls lost, from another goroutine, if the locks may have been released.
-func StartHeartbeat(conn *pgconn.PgConn, lost func(error)) *Heartbeat {
+// StartHeartbeat calls ping regularly, from another goroutine. lock names the lock for the error.
+func StartHeartbeat(lock string, ping func(context.Context) error) *Heartbeat {
 	stopped := make(chan struct{})
-	h := &Heartbeat{stop: sync.OnceFunc(func() { close(stopped) }), done: make(chan struct{}), answered: time.Now()}
+	h := &Heartbeat{stop: sync.OnceFunc(func() { close(stopped) }), done: make(chan struct{})}
+	h.held, h.lose = context.WithCancelCause(context.Background())
+	h.answered.Store(new(time.Now()))
 	go func() {
 		defer close(h.done)
 		ticker := time.NewTicker(HeartbeatInterval)
 		defer ticker.Stop()
 		for {
+			if err := h.beat(ping); err != nil {
+				h.lose(fmt.Errorf("lost the connection to PostgreSQL that holds %s: %w", lock, err))
+				return
+			}
 			select {
 			case <-stopped:
 				return
 			case <-ticker.C:
-			}
-			if err := h.beat(conn); err != nil {
-				lost(err)
-				return
 			}
 		}
 	}()
 	return h
 }
 
-func (h *Heartbeat) beat(conn *pgconn.PgConn) error {
-	// Only this goroutine writes answered. The deadline leaves the caller time to stop before the server's limit.
-	ctx, cancel := context.WithDeadline(context.Background(), h.answered.Add(IdleLimit-HeartbeatInterval))
+func (h *Heartbeat) beat(ping func(context.Context) error) error {
+	ctx, cancel := context.WithDeadline(context.Background(), h.answered.Load().Add(heldFor))
 	defer cancel()
 	sent := time.Now()
-	err := conn.Ping(ctx)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err != nil {
-		h.err = fmt.Errorf("lost the connection to PostgreSQL that holds the lock: %w", err)
-		return h.err
+	if err := ping(ctx); err != nil {
+		return err
 	}
-	h.answered = sent
+	h.answered.Store(&sent)
 	return nil
 }
 
-// Held reports whether the server cannot have released the locks for idleness yet.
+// Held reports whether the server cannot have released the lock yet. It is also correct right after a freeze.
 func (h *Heartbeat) Held() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.err == nil && time.Since(h.answered) < IdleLimit-HeartbeatInterval
+	return h.held.Err() == nil && time.Since(*h.answered.Load()) < heldFor
+}
+
+// OnLoss calls lost in its own goroutine when the lock may have been released, unless stop was called before.
+func (h *Heartbeat) OnLoss(lost context.CancelCauseFunc) (stop func() bool) {
+	return context.AfterFunc(h.held, func() { lost(context.Cause(h.held)) })
 }
 
 // Stop waits for a ping that is in flight. It may be called more than once.
 func (h *Heartbeat) Stop() {
 	h.stop()
 	<-h.done
+}
+
+const guardKey = "pgsession.guard"
+
+// Guard records that what is read from conn may be sent only while the lock is held.
+func (h *Heartbeat) Guard(conn *pgconn.PgConn) { conn.CustomData()[guardKey] = h }
+
+// GuardOf returns the Heartbeat that guards conn, or nil.
+func GuardOf(conn *pgconn.PgConn) *Heartbeat {
+	h, _ := conn.CustomData()[guardKey].(*Heartbeat)
+	return h
 }

@@ -34,7 +34,8 @@ func (r *runner) awaitTurn(ctx context.Context) (*turn, error) {
 	}
 	t := &turn{conn: conn}
 	t.held, t.cancel = context.WithCancelCause(ctx)
-	t.heartbeat = pgsession.StartHeartbeat(conn.PgConn(), t.cancel)
+	t.heartbeat = pgsession.StartHeartbeat("the setup's lock", conn.Ping)
+	t.heartbeat.OnLoss(t.cancel)
 	return t, nil
 }
 
