@@ -15,7 +15,7 @@ import (
 func (s *pass) createPartitions(ctx context.Context, existing []catalog.Partition) {
 	newest, ok := template(existing)
 	if !ok && s.cfg.Ahead > 0 {
-		s.deferPartition(fmt.Errorf("cannot create partitions of %s: there is no bounded partition to use as a template; create the first one", s.table.Name))
+		s.deferPartition(ctx, fmt.Errorf("cannot create partitions of %s: there is no bounded partition to use as a template; create the first one", s.table.Name))
 	}
 	for _, part := range futurePartitions(s.table.Name, existing, s.cfg.Ahead, s.now) {
 		err := s.scan(ctx, func(ctx context.Context) error {
@@ -30,7 +30,7 @@ func (s *pass) createPartitions(ctx context.Context, existing []catalog.Partitio
 			s.recordPartition(part, created).Msg("partition created")
 			continue
 		}
-		s.deferPartition(fmt.Errorf("create partition %s: %w", part, err))
+		s.deferPartition(ctx, fmt.Errorf("create partition %s: %w", part, err))
 		// Only a range whose rows are already in the default partition may be left out.
 		if !hasCode(err, "23514") { // check_violation
 			return

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -117,7 +118,7 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition, l
 func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kept bool) {
 	detach := "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
 	if part.DetachPending {
-		s.deferPartition(replication.Human.Problem("partition", "%w", repair.SQL(
+		s.deferPartition(ctx, replication.Human.Problem("partition", "%w", repair.SQL(
 			fmt.Errorf("cannot %s partition %s: a DETACH PARTITION CONCURRENTLY has not finished; "+
 				"if it was interrupted, make the partition a separate table, which the pruner leaves to you", s.cfg.Partitions, part),
 			repair.WithLockTimeout(detach+" FINALIZE"))))
@@ -149,7 +150,7 @@ func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kep
 	}
 	switch {
 	case err != nil:
-		s.deferPartition(s.explainObstacle(part, err))
+		s.deferPartition(ctx, s.explainObstacle(part, err))
 		return errors.Is(err, errSlowInspect) // without its rows, it is read faster
 	case kept:
 		if !s.once("partition " + part.String()) {
@@ -203,12 +204,13 @@ func (s *pass) asOwnerOf(part catalog.Partition) string {
 }
 
 // deferPartition leaves a failed partition change to the next pass.
-func (s *pass) deferPartition(err error) {
+func (s *pass) deferPartition(ctx context.Context, err error) {
 	s.cfg.Metrics.failures.WithLabelValues("partition").Inc()
 	problem, classified := errors.AsType[*replication.Problem](err)
 	switch {
 	case isLocked(err):
-		problem = &replication.Problem{Reason: "lock", Err: fmt.Errorf("%w; a transaction holds the table locked, see pg_locks", err)}
+		blockers := pgsession.TableBlockers(ctx, s.conn, s.table.SQL(), pgsession.AccessExclusive)
+		problem = &replication.Problem{Reason: "lock", Err: blockers.Explain(fmt.Errorf("%w; a transaction holds the table locked", err))}
 	case !classified:
 		problem = &replication.Problem{Reason: "partition", Err: err}
 	}

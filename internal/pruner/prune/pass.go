@@ -39,6 +39,7 @@ type pass struct {
 	safe     string    // SQL that holds for delivered rows
 	released string    // SQL that holds for rows that no progress row still needs
 
+	locked            bool // the session holds the table's advisory lock
 	deleted, unproven int64
 	held              error // why rows or partitions that should have gone are left to the next pass
 	late              error // why nothing new was proven; rows with an earlier proof are still deleted

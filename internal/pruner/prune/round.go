@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -29,14 +30,17 @@ type roundResult struct {
 }
 
 func (p *Pruner) runRound(ctx context.Context) roundResult {
-	conn, err := p.cfg.Connect(ctx)
+	result, err := pgsession.Query(ctx, p.cfg.Connect, pgsession.NoTimeout, p.runRoundOn)
 	if err != nil {
 		return roundResult{err: err}
 	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+	return result
+}
+
+func (p *Pruner) runRoundOn(ctx context.Context, conn *pgx.Conn) (roundResult, error) {
 	r, err := p.beginRound(ctx, conn)
 	if err != nil {
-		return roundResult{err: err}
+		return roundResult{}, err
 	}
 	if err := r.mark(ctx); err != nil {
 		r.each(ctx, r.outboxes(), func(*pass, context.Context) error { return err })
@@ -44,7 +48,7 @@ func (p *Pruner) runRound(ctx context.Context) roundResult {
 	r.each(ctx, r.outboxes(), (*pass).prove)
 	r.each(ctx, r.passes, (*pass).finish)
 	r.forgetDropped(ctx)
-	return r.result()
+	return r.result(), nil
 }
 
 // beginRound selects the tables and prepares their passes.
@@ -79,7 +83,7 @@ func (r *round) each(ctx context.Context, passes []*pass, step func(*pass, conte
 		case fatal != nil:
 			s.err = fatal
 		default:
-			if s.err = step(s, ctx); r.conn.IsClosed() || ctx.Err() != nil {
+			if s.err = s.nameBlockers(ctx, step(s, ctx)); r.conn.IsClosed() || ctx.Err() != nil {
 				fatal = s.err
 			}
 		}

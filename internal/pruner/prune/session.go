@@ -40,7 +40,28 @@ func (s *session) transactWithin(ctx context.Context, timeout time.Duration, do 
 		"row_security": strconv.FormatBool(s.rowSecurity),
 		"jit":          "off",
 	}
-	return pgsession.Tx{Timeout: pgsession.NoTimeout, Settings: settings}.Run(ctx, s.conn, do)
+	tx := pgsession.Tx{Timeout: pgsession.NoTimeout, Settings: settings}
+	if timeout > 0 {
+		tx.Timeout = timeout + responseTimeout
+	}
+	watched, stop := s.watch(ctx)
+	defer stop()
+	err := tx.Run(watched, s.conn, do)
+	if err != nil && ctx.Err() == nil && s.conn.IsClosed() {
+		return fmt.Errorf("lost the connection to PostgreSQL at %s: %w", s.conn.PgConn().Conn().RemoteAddr(), cmp.Or(context.Cause(watched), err))
+	}
+	return err
+}
+
+// responseTimeout is how long after the statement timeout the pruner stops waiting for the server.
+const responseTimeout = 10 * time.Second
+
+// exec runs one statement in its own transaction.
+func (s *session) exec(ctx context.Context, sql string, args ...any) error {
+	return s.transact(ctx, func(ctx context.Context) error {
+		_, err := s.conn.Exec(ctx, sql, args...)
+		return err
+	})
 }
 
 // query runs a catalog function in its own transaction.
@@ -50,46 +71,4 @@ func query[T any](ctx context.Context, s *session, read func(context.Context, *p
 		return err
 	})
 	return result, err
-}
-
-// lockSpace keeps the pruner's advisory locks apart from others': the letters obpr, above a table's OID.
-const lockSpace = 0x6f627072 << 32
-
-// exclusively runs do unless another pruner is processing the table. The lock is held for one
-// table at a time, because PostgreSQL's lock table is small and shared with the application.
-func (s *pass) exclusively(ctx context.Context, do func(context.Context) error) error {
-	err := s.transact(ctx, s.lockTable)
-	s.updateStatus(func(t *TableStatus) { t.Waiting = isLocked(err) })
-	if isLocked(err) {
-		s.log.Info().Stringer("table", s.table.Name).Msg("skipping table: another pruner is processing it")
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return cmp.Or(do(ctx), s.transact(ctx, s.unlockTable))
-}
-
-func (s *pass) unlockTable(ctx context.Context) error {
-	_, err := s.conn.Exec(ctx, `SELECT pg_catalog.pg_advisory_unlock($1) WHERE pg_catalog.pg_backend_pid() = $2::int8`,
-		int64(lockSpace)|int64(s.table.OID), int64(s.conn.PgConn().PID()))
-	if err != nil {
-		return fmt.Errorf("release the advisory lock for %s: %w", s.table.Name, err)
-	}
-	return nil
-}
-
-// lockTable keeps other pruners from duplicating this pass.
-//
-// Behind a pooler, which reports a process ID of its own, a session lock would never be released. The lock
-// then ends with the transaction, so passes may overlap. That is safe: each pruner's copy of the ledger
-// holds only what was observed, whichever copy is saved last.
-func (s *pass) lockTable(ctx context.Context) error {
-	_, err := s.conn.Exec(ctx, `SELECT CASE WHEN pg_catalog.pg_backend_pid() = $2::int8
-		THEN pg_catalog.pg_advisory_lock($1) ELSE pg_catalog.pg_advisory_xact_lock($1) END`,
-		int64(lockSpace)|int64(s.table.OID), int64(s.conn.PgConn().PID()))
-	if err != nil {
-		return fmt.Errorf("acquire the advisory lock for %s: %w", s.table.Name, err)
-	}
-	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
@@ -72,7 +73,7 @@ func (s *pass) stateError(do string, err error) error {
 }
 
 // isLocked reports that a lock was not to be had in time (lock_not_available).
-func isLocked(err error) bool { return hasCode(err, "55P03") }
+func isLocked(err error) bool { return pgsession.IsLockTimeout(err) }
 
 func hasCode(err error, code string) bool {
 	var pg *pgconn.PgError

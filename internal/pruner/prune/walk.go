@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -30,10 +30,13 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 	for i, page := range starts {
 		remaining := s.deleted * int64(len(starts)-i) / int64(max(1, i))
 		s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = true, s.deleted, remaining })
-		err := s.prunePages(ctx, pageRange{leaves: leaves, from: page, to: page + width})
+		pages := pageRange{leaves: leaves, from: page, to: page + width}
+		err := s.prunePages(ctx, pages)
 		switch {
+		case isLocked(err) && locked == nil:
+			blockers := pgsession.RowBlockers(ctx, s.conn, s.table.SQL(), pages.condition(), leaves)
+			locked = blockers.Explain(fmt.Errorf("%w; another transaction holds rows locked", err))
 		case isLocked(err):
-			locked = err
 		case hasCode(err, foreignKeyViolation):
 			referenced = err
 		case err != nil:
@@ -45,7 +48,7 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		}
 	}
 	if locked != nil {
-		s.hold(&replication.Problem{Reason: "lock", Err: fmt.Errorf("%w; another transaction holds rows locked, see pg_locks", locked)})
+		s.hold(&replication.Problem{Reason: "lock", Err: locked})
 	}
 	if referenced != nil {
 		const reason = "foreign_key"
@@ -78,6 +81,11 @@ type pageRange struct {
 	from, to int
 }
 
+// condition selects the rows of the pages, with the leaves as $1.
+func (p pageRange) condition() string {
+	return fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)' AND tableoid = ANY ($1)", p.from, p.to)
+}
+
 // prunePages deletes from a page range, in as many transactions as -batch.size requires.
 func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 	sql := s.deleteSQL(pages)
@@ -92,8 +100,10 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 			s.cfg.Metrics.observeBatch(s.table.String(), deleted, time.Since(began))
 		}
 		// At most half of the time is spent deleting, however slow the server is, and even if it is rolled back.
-		if (deleted > 0 || hasCode(err, foreignKeyViolation)) && backoff.Sleep(ctx, max(s.cfg.Pause, time.Since(began))) != nil {
-			return ctx.Err()
+		if deleted > 0 && err == nil || hasCode(err, foreignKeyViolation) {
+			if err := s.pause(ctx, max(s.cfg.Pause, time.Since(began))); err != nil {
+				return err
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("delete rows of %s: %w", s.table.Name, err)
@@ -109,7 +119,7 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 // concurrently is evaluated again under its new transaction ID.
 func (s *pass) deleteSQL(pages pageRange) string {
 	// coalesce keeps the planner from choosing the time index over the page range.
-	expired := fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)' AND tableoid = ANY ($1) AND coalesce(%s, false)", pages.from, pages.to, s.aged)
+	expired := pages.condition() + " AND coalesce(" + s.aged + ", false)"
 	due := expired + " AND " + s.safe
 	if s.cfg.BatchSize > 0 {
 		due += fmt.Sprintf(" AND (tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %d)", s.table.SQL(), due, s.cfg.BatchSize)
