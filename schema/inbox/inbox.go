@@ -29,6 +29,8 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
 )
 
 // record adds the event unless it is there. It waits for another transaction that has
@@ -59,7 +61,7 @@ func once(ctx context.Context, tx transaction, consumer, eventID string, fn func
 	}
 	added, err := tx.exec(ctx, record, consumer, eventID)
 	if err != nil {
-		return false, fmt.Errorf("record event %s of consumer %q in the inbox: %w", eventID, consumer, err)
+		return false, fmt.Errorf("record event %s of consumer %q in the inbox: %w", eventID, consumer, explain(err))
 	}
 	if added == 0 {
 		return false, nil
@@ -99,9 +101,13 @@ func advance(ctx context.Context, tx transaction, consumer string, of Aggregate,
 	}
 	moved, err := tx.exec(ctx, move, consumer, of.Type, of.ID, sequence)
 	if err != nil {
-		return false, fmt.Errorf("record that consumer %q has applied event %d of %s %q: %w", consumer, sequence, of.Type, of.ID, err)
+		return false, fmt.Errorf("record that consumer %q has applied event %d of %s %q: %w", consumer, sequence, of.Type, of.ID, explain(err))
 	}
 	return moved > 0, nil
+}
+
+func explain(err error) error {
+	return sqlstate.ExplainMissingTable(err, "create it with the SQL from outbox-relay -print-ddl=inbox, which is also in schema.DDLInbox")
 }
 
 // transaction is what both drivers can do.

@@ -235,3 +235,14 @@ func TestDatabaseSQL(t *testing.T) {
 		})
 	}
 }
+
+func TestMissingTableNamesItsSetup(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	for _, do := range []step{handles("billing", event1), moves("billing", "Order", "1", 1)} {
+		_, err := do(pgtest.Bounded(t), begin(t, db))
+		if !errors.As(err, new(*pgconn.PgError)) || !strings.Contains(err.Error(), "outbox-relay -print-ddl=inbox") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

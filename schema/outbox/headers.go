@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outbox-relay/outbox-relay/internal/eventheaders"
+	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
 )
 
 // contextHeaders returns the headers that all events of one call share.
@@ -68,9 +69,7 @@ func isText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, 
 // explainMissingColumn adds the remedy to PostgreSQL's error about a table without the headers column.
 func (t Table) explainMissingColumn(err error) error {
 	const undefinedColumn = "42703"
-	var server interface{ SQLState() string } // both pgx's and lib/pq's errors
-	if !errors.As(err, &server) || server.SQLState() != undefinedColumn || slices.Contains(t.Extra, t.Headers) ||
-		!strings.Contains(err.Error(), `"`+t.Headers+`"`) {
+	if !sqlstate.Is(err, undefinedColumn) || slices.Contains(t.Extra, t.Headers) || !strings.Contains(err.Error(), `"`+t.Headers+`"`) {
 		return err
 	}
 	return fmt.Errorf("%w; events with headers need that column: ALTER TABLE %s ADD COLUMN %s jsonb", err, t.quoted(t.Name), quote(t.Headers))

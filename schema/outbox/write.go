@@ -33,6 +33,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
 )
 
 // Write writes events to the reference table, in the caller's transaction. They
@@ -75,10 +77,11 @@ func (t Table) write(ctx context.Context, tx transaction, events []Event) error 
 		return err
 	}
 	if t.Counters != "" {
-		err = t.number(ctx, tx, rows)
+		err = sqlstate.ExplainMissingTable(t.number(ctx, tx, rows), "create it with the SQL from outbox-relay -print-ddl=sequence")
 	}
 	if err == nil {
 		err = tx.run(ctx, t.statements(rows, tx.perInsert()))
+		err = sqlstate.ExplainMissingTable(err, "create it with outboxrelay.Setup or outbox-relay -setup")
 	}
 	if err != nil {
 		return fmt.Errorf("write %d events to table %s: %w", len(rows), t.Name, t.explainMissingColumn(err))

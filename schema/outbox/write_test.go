@@ -193,3 +193,15 @@ func TestSequenceRisesInCommitOrder(t *testing.T) {
 		t.Errorf("too little was written: %v", last)
 	}
 }
+
+func TestMissingTableNamesItsSetup(t *testing.T) {
+	t.Parallel()
+	forEachWriter(t, `SELECT`, func(t *testing.T, _ *pgtest.DB, write writeFunc) {
+		_, counted := numbered()
+		for want, table := range map[string]outbox.Table{"outbox-relay -setup": {}, "outbox-relay -print-ddl=sequence": counted} {
+			if err := write(pgtest.Bounded(t), table, commit, of("1")); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,22 @@
+// Package sqlstate recognizes PostgreSQL's errors from any driver, for the packages that run in an application's transaction.
+package sqlstate
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Is reports whether err has the SQLSTATE. The errors of both pgx and lib/pq provide it.
+func Is(err error, code string) bool {
+	var server interface{ SQLState() string }
+	return errors.As(err, &server) && server.SQLState() == code
+}
+
+// ExplainMissingTable appends the remedy to an error about a table that does not exist. It returns any other error unchanged.
+func ExplainMissingTable(err error, remedy string) error {
+	const undefinedTable = "42P01"
+	if !Is(err, undefinedTable) {
+		return err
+	}
+	return fmt.Errorf("%w; check the database and search_path, or %s", err, remedy)
+}
