@@ -1,4 +1,5 @@
-// Command embedded is an order service that runs the relay in its own process. See docs/go.md.
+// Command embedded is an order service that sets up its outbox, and runs the relay and the pruner in its own process.
+// See docs/go.md.
 package main
 
 import (
@@ -21,20 +22,25 @@ import (
 
 func main() {
 	url := flag.String("database.url", "", "connection string")
+	adminURL := flag.String("setup.url", "", "connection string of an administrator; the default is -database.url")
 	brokers := flag.String("bootstrap.servers", "localhost:9092", "brokers, separated by commas")
 	address := flag.String("listen", "127.0.0.1:8080", "address of the HTTP server")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *url, strings.Split(*brokers, ","), *address); err != nil {
+	config := outboxrelay.Config{DatabaseURL: *url, Brokers: strings.Split(*brokers, ","), Options: relayOptions}
+	if err := run(ctx, config, *adminURL, *address); err != nil {
 		fmt.Fprintln(os.Stderr, "embedded:", err)
 		os.Exit(1)
 	}
 }
 
-// run serves POST /orders/ID and the relay's status page, until ctx is done or either part fails.
-func run(ctx context.Context, url string, brokers []string, address string) error {
-	pool, err := pgxpool.New(ctx, url)
+// run serves POST /orders/ID and the relay's status page, until ctx is done or a part fails. Every replica runs all of it.
+func run(ctx context.Context, config outboxrelay.Config, adminURL, address string) error {
+	if err := outboxrelay.Setup(ctx, config, adminURL); err != nil {
+		return err
+	}
+	pool, err := pgxpool.New(ctx, config.DatabaseURL)
 	if err != nil {
 		return err
 	}
@@ -42,7 +48,11 @@ func run(ctx context.Context, url string, brokers []string, address string) erro
 	if _, err := pool.Exec(ctx, ordersTable); err != nil {
 		return fmt.Errorf("create the orders table: %w", err)
 	}
-	relay, err := outboxrelay.New(outboxrelay.Config{DatabaseURL: url, Brokers: brokers, Options: relayOptions})
+	relay, err := outboxrelay.New(config)
+	if err != nil {
+		return err
+	}
+	pruner, err := outboxrelay.NewPruner(config)
 	if err != nil {
 		return err
 	}
@@ -53,6 +63,7 @@ func run(ctx context.Context, url string, brokers []string, address string) erro
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return relay.Run(ctx) })
+	group.Go(func() error { return pruner.Run(ctx) })
 	group.Go(func() error {
 		if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
 			return err

@@ -11,13 +11,15 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
 )
 
-const ordersTable = `CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY)`
+// The lock lets replicas start at the same time.
+const ordersTable = `SELECT pg_advisory_xact_lock(hashtext('orders')); CREATE TABLE IF NOT EXISTS orders (id text PRIMARY KEY)`
 
-// relayOptions are shared by the relay and the tests.
+// relayOptions are shared by the setup, the relay, the pruner and the tests.
 var relayOptions = map[string]string{
 	"table.field.event.headers":         "headers",
 	"table.fields.additional.placement": "type:header:eventType",
 	"topic.creation.enable":             "true",
+	"retention":                         "72h",
 }
 
 func placeOrder(ctx context.Context, tx pgx.Tx, id string) error {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	outboxrelay "github.com/outbox-relay/outbox-relay"
 	"github.com/outbox-relay/outbox-relay/outboxtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
@@ -42,7 +43,7 @@ func TestPlaceOrder(t *testing.T) {
 }
 
 func TestOrderReachesKafka(t *testing.T) {
-	db := newDatabase(t)
+	db := pgtest.NewDB(t)
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	ports, err := freeport.Pick(1)
 	must(t, err)
@@ -50,7 +51,8 @@ func TestOrderReachesKafka(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- run(ctx, db.DSN, []string{brokers}, address) }()
+	config := outboxrelay.Config{DatabaseURL: db.DSN, Brokers: []string{brokers}, Options: relayOptions}
+	go func() { done <- run(ctx, config, "", address) }()
 	_, err = procs.WaitStatus(wait.Context(t, time.Minute), address, "/outbox/readyz", http.StatusOK)
 	must(t, err)
 

@@ -31,7 +31,10 @@ func read(t *testing.T, path string) string {
 
 func TestGuideRunsInAFreshModule(t *testing.T) {
 	db := pgtest.NewDB(t)
-	db.Exec(t, schema.DDLInbox+`CREATE TABLE orders (id text, state text); CREATE TABLE invoices (order_id text)`)
+	withoutOutbox := pgtest.NewDB(t)
+	for _, each := range []*pgtest.DB{db, withoutOutbox} {
+		each.Exec(t, schema.DDLInbox+`CREATE TABLE orders (id text, state text); CREATE TABLE invoices (order_id text)`)
+	}
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	checkout, err := filepath.Abs("../..")
 	if err != nil {
@@ -52,9 +55,9 @@ func TestGuideRunsInAFreshModule(t *testing.T) {
 		}
 	}
 	command := exec.CommandContext(wait.Context(t, 10*time.Minute), "go", "test", "-mod=mod", "-vet=off", "-v", "-timeout=2m", ".")
-	command.Dir, command.Env = dir, append(os.Environ(), "DATABASE_URL="+db.DSN, "BROKERS="+brokers)
+	command.Dir, command.Env = dir, append(os.Environ(), "DATABASE_URL="+db.DSN, "SERVICE_URL="+withoutOutbox.DSN, "BROKERS="+brokers)
 	output, err := command.CombinedOutput()
-	if err != nil || !strings.Contains(string(output), "--- PASS: TestPayOrder") || !strings.Contains(string(output), "--- PASS: TestEventReachesKafka") {
+	if err != nil || !strings.Contains(string(output), "--- PASS: TestPayOrder") || !strings.Contains(string(output), "--- PASS: TestEventReachesKafkaAndIsPruned") {
 		t.Fatalf("%v\n%s", err, output)
 	}
 }

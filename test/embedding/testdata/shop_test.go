@@ -3,15 +3,16 @@ package shop
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	outboxrelay "github.com/outbox-relay/outbox-relay"
 	"github.com/outbox-relay/outbox-relay/outboxtest"
@@ -26,13 +27,17 @@ func must(t *testing.T, err error) {
 	}
 }
 
-var migrated sync.Once
-
-func begin(t *testing.T) pgx.Tx {
-	conn, err := pgx.Connect(t.Context(), os.Getenv("DATABASE_URL"))
+func connect(t *testing.T, url string) *pgx.Conn {
+	conn, err := pgx.Connect(t.Context(), url)
 	must(t, err)
 	t.Cleanup(func() { conn.Close(context.Background()) })
-	migrated.Do(func() { createOutbox(t, conn) })
+	return conn
+}
+
+// Each test calls createOutbox again, as a later run would.
+func begin(t *testing.T) pgx.Tx {
+	conn := connect(t, os.Getenv("DATABASE_URL"))
+	createOutbox(t, conn)
 	tx, err := conn.Begin(t.Context())
 	must(t, err)
 	return tx
@@ -46,13 +51,14 @@ func TestTraceContext(t *testing.T) {
 	}
 }
 
-// The other tests commit nothing, and count the table's rows. This one removes its row.
-func TestEventReachesKafka(t *testing.T) {
+// The service's database has no outbox yet.
+func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	must(t, begin(t).Rollback(ctx)) // creates the outbox
+	config := newConfig(os.Getenv("SERVICE_URL"), []string{os.Getenv("BROKERS")})
+	config.Options["retention"], config.Options["pruner.interval"] = "0s", "1s"
 	mux, done := http.NewServeMux(), make(chan error, 1)
-	go func() { done <- runRelay(ctx, os.Getenv("DATABASE_URL"), []string{os.Getenv("BROKERS")}, mux) }()
+	go func() { done <- runOutbox(ctx, config, "", mux) }()
 	for ready := false; !ready; {
 		select {
 		case err := <-done:
@@ -63,10 +69,10 @@ func TestEventReachesKafka(t *testing.T) {
 		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/outbox/readyz", nil))
 		ready = response.Code == http.StatusOK
 	}
-	tx := begin(t)
-	conn := tx.Conn()
-	must(t, payOrder(ctx, tx, "42"))
-	must(t, tx.Commit(ctx))
+	conn := connect(t, config.DatabaseURL)
+	for _, order := range []string{"42", "43"} {
+		must(t, pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return payOrder(ctx, tx, order) }))
+	}
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv("BROKERS")), kgo.ConsumeTopics("outbox.event.order"))
 	must(t, err)
@@ -82,9 +88,12 @@ func TestEventReachesKafka(t *testing.T) {
 		must(t, bill(ctx, conn, headers["id"], "42"))
 	}
 	var invoices int
-	must(t, conn.QueryRow(ctx, `WITH removed AS (DELETE FROM outbox) SELECT count(*) FROM invoices`).Scan(&invoices))
+	must(t, conn.QueryRow(ctx, `SELECT count(*) FROM invoices`).Scan(&invoices))
 	if invoices != 1 {
 		t.Errorf("%d invoices", invoices)
+	}
+	for pruned := false; !pruned; {
+		must(t, conn.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM outbox WHERE aggregateid = '42') FROM pg_sleep(0.1)`).Scan(&pruned))
 	}
 	stop()
 	must(t, <-done)
