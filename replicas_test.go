@@ -116,9 +116,10 @@ func TestErrorsBeforeTheSetupUseLibraryWording(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for want, err := range map[string]error{"adminURL": setupErr, "call outboxrelay.Setup": pruner.Run(wait.Context(t, embedded.Timeout))} {
-		requireClass(t, err, outboxrelay.ErrConfig)
-		if !strings.Contains(err.Error(), want) || binaryWording.MatchString(err.Error()) {
+	prunerErr := pruner.Run(wait.Context(t, embedded.Timeout))
+	requireClass(t, prunerErr, outboxrelay.ErrConfig)
+	for want, err := range map[string]error{"adminURL": setupErr, "call outboxrelay.Setup": prunerErr} {
+		if err == nil || !strings.Contains(err.Error(), want) || binaryWording.MatchString(err.Error()) {
 			t.Errorf("got %v, want %q and no flag", err, want)
 		}
 	}

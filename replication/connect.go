@@ -169,7 +169,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 		err = repair.Command(err, lines...)
 	}
 	if Reason(err) == "undefined_object" { // a parameter that the server does not know
-		return configuration("connection_string", err)
+		return configuration("connection_string", fmt.Errorf("%w; remove that parameter from the connection string", err))
 	}
 	return err
 }

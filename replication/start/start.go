@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -124,6 +125,8 @@ type Session struct {
 	refused  error                // why there is no link
 	history  replication.Position // as the link's server has it
 	exported string               // the snapshot that the marker's creation has exported
+
+	heartbeat *pgsession.Heartbeat // keeps the lock during a snapshot
 }
 
 // Open starts: it does one step after the other until there is something to read. It
@@ -194,6 +197,9 @@ func (s *Session) Close() {
 		s.Stream.Close() //nolint:errcheck // what mattered was confirmed by Finish
 		return
 	}
+	if s.heartbeat != nil {
+		s.heartbeat.Stop()
+	}
 	s.link.Close()
 	replication.CloseSQL(s.sql) //nolint:errcheck // nothing depends on it
 }
@@ -218,6 +224,9 @@ func (s *Session) run(ctx context.Context) error {
 		case d.Step == Wait:
 			if err := s.await(ctx, d.Holder); err != nil {
 				return err
+			}
+			if f.LockMine { // the server may have ended the idle connection that held the lock
+				s.relink(ctx)
 			}
 			last = Wait
 			continue
@@ -291,7 +300,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case MakeFailover:
 		return false, s.makeFailover(ctx)
 	case TakeLock:
-		return false, s.snapshotLock(ctx, tryLock)
+		return false, s.tryLockSnapshot(ctx)
 	case DropSlots:
 		return false, errors.Join(dropSlot(ctx, s.sql, s.cfg.Slot), dropSlot(ctx, s.sql, MarkerName(s.cfg.Slot)))
 	case MakeMarker:
@@ -300,7 +309,10 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case CopyMarker:
 		return false, s.exec(ctx, "copy the snapshot's marker slot", `SELECT pg_catalog.pg_copy_logical_replication_slot($1::text::name, $2::text::name)`, MarkerName(s.cfg.Slot), s.cfg.Slot)
 	case ReadSnapshot:
-		return true, s.beginSnapshot(ctx, f)
+		if err = s.beginSnapshot(ctx, f); err == nil {
+			s.keepSnapshotLock()
+		}
+		return true, err
 	case ProveHistory:
 		err := s.prove(ctx, f)
 		return err != nil, err
@@ -327,7 +339,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	}
 	from.Last = last.Last
 	if f.LockMine {
-		if err := s.snapshotLock(ctx, unlock); err != nil {
+		if err := s.unlockSnapshot(ctx); err != nil {
 			return true, err
 		}
 	}

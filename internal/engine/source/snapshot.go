@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -22,7 +23,8 @@ type Rows interface {
 // Snapshot is the Source that reads the existing rows of the outbox tables.
 type Snapshot struct {
 	snapshot Rows
-	session  *start.Session // nil unless the snapshot precedes a stream
+	session  *start.Session       // nil unless the snapshot precedes a stream
+	lock     *pgsession.Heartbeat // keeps other relays away; nil for a replay
 	report   *reporter
 	progress progressMeter
 	rows     uint64
@@ -37,6 +39,9 @@ func (m *Manager) Replay(snapshot Rows, expected int64) *Snapshot {
 
 func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Session) *Snapshot {
 	s := &Snapshot{snapshot: snapshot, session: session, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
+	if session != nil {
+		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
+	}
 	s.progress.start(Progress{Since: time.Now(), ExpectedRows: expected})
 	return s
 }
@@ -48,6 +53,9 @@ var errSnapshotStopped = errors.New("stopped during a snapshot")
 
 // Run implements Source.
 func (s *Snapshot) Run(ctx, stop context.Context, c Consumer) error {
+	if s.lock != nil {
+		s.lock.OnLoss(c.Abort) // also while the session drains
+	}
 	reading, endReading := context.WithCancelCause(ctx)
 	defer endReading(nil)
 	defer context.AfterFunc(stop, func() { endReading(errSnapshotStopped) })()
@@ -117,7 +125,7 @@ func (s *Snapshot) Delivered(*schema.Relation, []schema.Datum, pglogrepl.LSN) (b
 }
 
 // MaySend implements Source.
-func (s *Snapshot) MaySend() bool { return true }
+func (s *Snapshot) MaySend() bool { return s.lock == nil || s.lock.Held() }
 
 // Progressed implements Source. An interrupted snapshot starts over.
 func (s *Snapshot) Progressed() bool { return s.complete }

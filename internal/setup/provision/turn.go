@@ -19,6 +19,7 @@ type turn struct {
 	// held ends if the lock is lost.
 	held      context.Context
 	cancel    context.CancelCauseFunc
+	runner    *runner
 	conn      *pgx.Conn
 	heartbeat *pgsession.Heartbeat
 }
@@ -32,7 +33,7 @@ func (r *runner) awaitTurn(ctx context.Context) (*turn, error) {
 		pgsession.Close(conn) //nolint:errcheck // the first error is the cause
 		return nil, fmt.Errorf("wait for another -setup to finish: %w", err)
 	}
-	t := &turn{conn: conn}
+	t := &turn{runner: r, conn: conn}
 	t.held, t.cancel = context.WithCancelCause(ctx)
 	t.heartbeat = pgsession.StartHeartbeat("the setup's lock", conn.Ping)
 	t.heartbeat.OnLoss(t.cancel)
@@ -57,7 +58,11 @@ func lockTurn(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
+// release adds the loss of the lock to the errors of the steps that it has interrupted.
 func (t *turn) release() {
+	if cause := context.Cause(t.held); cause != nil && !t.heartbeat.Held() && len(t.runner.errs) > 0 {
+		t.runner.errs = append(t.runner.errs, cause)
+	}
 	t.heartbeat.Stop()
 	t.cancel(nil)
 	pgsession.Close(t.conn) //nolint:errcheck // it only holds the lock

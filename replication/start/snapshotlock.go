@@ -1,0 +1,48 @@
+package start
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// lockIdleLimit releases the lock of a frozen relay. It is longer than pgsession.IdleLimit, because a heartbeat
+// would end an exported snapshot, so there is none while the catalog is read before the snapshot is imported.
+const lockIdleLimit = 13 * time.Second
+
+// idleLimitSQL sets how long the replication connection may be idle, with or without an exported snapshot.
+func idleLimitSQL(limit time.Duration) string {
+	return fmt.Sprintf("SELECT pg_catalog.set_config('idle_session_timeout', '%[1]s', false), pg_catalog.set_config('%[2]s', '%[1]s', false)",
+		pgsession.Milliseconds(limit), pgsession.IdleInTransaction)
+}
+
+func (s *Session) tryLockSnapshot(ctx context.Context) error {
+	return s.execLock(ctx, "acquire", idleLimitSQL(lockIdleLimit)+" WHERE pg_catalog.pg_try_advisory_lock("+lockKey+")")
+}
+
+func (s *Session) unlockSnapshot(ctx context.Context) error {
+	return s.execLock(ctx, "release", idleLimitSQL(0)+", pg_catalog.pg_advisory_unlock("+lockKey+")")
+}
+
+// execLock runs sql on the replication connection, which accepts no query parameters.
+func (s *Session) execLock(ctx context.Context, action, sql string) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if err := s.link.Exec(ctx, strings.Replace(sql, "$1", replication.Literal(s.cfg.Slot), 1)).Close(); err != nil {
+		return fmt.Errorf("%s the lock for the snapshot of slot %q: %w", action, s.cfg.Slot, err)
+	}
+	return nil
+}
+
+// keepSnapshotLock holds the lock until the Session is closed, however long the snapshot waits for Kafka.
+// An exported snapshot must have been imported.
+func (s *Session) keepSnapshotLock() {
+	s.heartbeat = pgsession.StartHeartbeat("the snapshot's lock", func(ctx context.Context) error {
+		return s.link.Exec(ctx, "SELECT").Close()
+	})
+	s.heartbeat.Guard(s.sql.PgConn())
+}
