@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -75,11 +76,12 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 // snapshot reads the older rows over a connection of its own, whose transaction stays open, while
 // the lease is kept over the other.
 func (s *Source) snapshot(ctx, stop context.Context, o *outbox, h replication.Handler) error {
-	conn, err := s.cfg.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+	return pgsession.WithConn(ctx, s.cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return s.readOlderRows(ctx, stop, conn, o, h)
+	})
+}
+
+func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *outbox, h replication.Handler) error {
 	if err := replication.BeginReading(ctx, conn, ""); err != nil {
 		return err
 	}

@@ -10,6 +10,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
+// While a snapshot is taken nobody streams, so the slot itself keeps no second
+// relay away. An advisory lock does, held by the replication connection, which
+// has its own backend even behind a transaction pooler.
+// It is polled for: a session that waits for one holds back vacuum.
+
+// lockKey is the lock's number, as SQL with the slot's name for $1.
+const lockKey = `pg_catalog.hashtextextended('outbox-relay snapshot ' || $1, 0)`
+
 // lockIdleLimit releases the lock of a frozen relay. It is longer than pgsession.IdleLimit, because a heartbeat
 // would end an exported snapshot, so there is none while the catalog is read before the snapshot is imported.
 const lockIdleLimit = 13 * time.Second

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -35,33 +34,6 @@ func MarkerName(slot string) string {
 	h := fnv.New32a()
 	h.Write([]byte(slot)) //nolint:errcheck // never fails
 	return fmt.Sprintf("%s_%08x%s", slot[:longest-9], h.Sum32(), markerSuffix)
-}
-
-// While a snapshot is taken nobody streams, so the slot itself keeps no second
-// relay away. An advisory lock does, held by the replication connection, which
-// has its own backend even behind a transaction pooler.
-// It is polled for: a session that waits for one holds back vacuum.
-
-// lockKey is the lock's number, as SQL with the slot's name for $1.
-const lockKey = `pg_catalog.hashtextextended('outbox-relay snapshot ' || $1, 0)`
-
-// lockFunction is one of PostgreSQL's advisory lock functions.
-type lockFunction string
-
-const (
-	tryLock lockFunction = "pg_try_advisory_lock"
-	unlock  lockFunction = "pg_advisory_unlock"
-)
-
-// snapshotLock calls fn on the replication connection, which accepts no query parameters.
-func (s *Session) snapshotLock(ctx context.Context, fn lockFunction) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	key := strings.Replace(lockKey, "$1", replication.Literal(s.cfg.Slot), 1)
-	if err := s.link.Exec(ctx, fmt.Sprintf("SELECT pg_catalog.%s(%s)", fn, key)).Close(); err != nil {
-		return fmt.Errorf("%s for the snapshot of slot %q: %w", fn, s.cfg.Slot, err)
-	}
-	return nil
 }
 
 // exec runs one statement.
@@ -218,15 +190,14 @@ func (s *Session) beginSnapshot(ctx context.Context, f *Facts) error {
 
 // FinishSnapshot notes, durably, that every row of the snapshot has been relayed.
 func (s *Session) FinishSnapshot(ctx context.Context) error {
-	conn, err := s.cfg.Dial(ctx) // the one that has read the rows may have died of idleness
+	// The connection that has read the rows is still in its read-only transaction.
+	err := pgsession.WithConn(ctx, s.cfg.Dial, pgsession.DefaultTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		if err := s.clearSnapshotRecord(ctx, conn); err != nil {
+			return err
+		}
+		return dropSlot(ctx, conn, MarkerName(s.cfg.Slot))
+	})
 	if err != nil {
-		return err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	if err := s.clearSnapshotRecord(ctx, conn); err != nil {
-		return err
-	}
-	if err := dropSlot(ctx, conn, MarkerName(s.cfg.Slot)); err != nil {
 		return err
 	}
 	s.memory.Snapshotted = true

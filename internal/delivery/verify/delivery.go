@@ -34,20 +34,21 @@ type delivery struct {
 
 // AwaitDelivery implements Source. It uses a second connection, because the snapshot's is busy and
 // cannot see the progress table change.
-func (d *Database) AwaitDelivery(ctx context.Context) (err error) {
+func (d *Database) AwaitDelivery(ctx context.Context) error {
 	mode, err := polling.ModeOf(ctx, *d.cfg.Polling)
 	if err != nil {
 		return err
 	}
-	conn, err := d.cfg.Replication.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, replication.CloseSQL(conn)) }()
 	check := d.slotDelivery
 	if mode == polling.Polls {
 		check = (&pollingBacklog{Database: d, ranges: map[*sourceTable]positionRange{}}).delivery
 	}
+	return pgsession.WithConn(ctx, d.cfg.Replication.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return d.pollDelivery(ctx, conn, check)
+	})
+}
+
+func (d *Database) pollDelivery(ctx context.Context, conn *pgx.Conn, check func(context.Context, *pgx.Conn) (delivery, error)) error {
 	for deadline := time.Now().Add(d.cfg.Wait); ; {
 		var state delivery
 		err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) (err error) {
