@@ -104,7 +104,7 @@ func (s *Status) RegistryDown() bool {
 // stalledFor returns how long events have waited without any acknowledgement. While a
 // backlog drains, the events are old but the acknowledgements are recent.
 func (s *Status) stalledFor() time.Duration {
-	if s.Unacked.Events == 0 {
+	if s.Unacked.Events == 0 || s.Unreachable != "" { // without the lease, nothing is sent
 		return 0
 	}
 	return s.age(slices.MaxFunc([]time.Time{s.Since, s.Kafka.LastAck, s.Unacked.Oldest}, time.Time.Compare))

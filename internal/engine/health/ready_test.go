@@ -41,7 +41,10 @@ func TestReadiness(t *testing.T) {
 		{"poller connects", func(s *Status) { s.State, s.Mode, s.LastReceived = PhaseConnecting, polling.Polls, time.Time{} }, []string{"not polling"}},
 		{"reconnected without progress", func(s *Status) { s.LostSince = ago(1) }, []string{"since the last failure"}},
 		{"silent server", func(s *Status) { s.LastReceived = ago(9) }, []string{"sent nothing for 9s"}},
-		{"expired lease", func(s *Status) { s.Unreachable = "sending is paused" }, []string{"sending is paused"}},
+		{"expired lease", func(s *Status) {
+			stall(s)
+			s.Unreachable = "sending is paused"
+		}, []string{"sending is paused"}},
 		{"cut-off standby", func(s *Status) { s.State, s.Unreachable = PhaseWaitingForSlot, "no response" }, []string{"standby: no response"}},
 		{"paused reader", func(s *Status) { s.HeldBack = "paused" }, []string{"paused"}},
 		{"unpublished table", func(s *Status) { s.Catalog.Tables = "unpublished" }, []string{"unpublished"}},
