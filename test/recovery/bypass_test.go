@@ -32,7 +32,6 @@ func (r *rig) awaitIdleSlot() {
 // row it deletes too early never arrives.
 func (r *rig) beginWithPruner() {
 	r.t.Helper()
-	r.SetUpPruner()
 	r.begin()
 	r.Pruner("-interval", "1s")
 }
@@ -139,7 +138,7 @@ func TestSchemaIsUnpublishedWhileRelayIsStopped(t *testing.T) {
 // slot can still replay them.
 func TestSlotThatReplaysAfterTheSwitchRepeatsNoPrunedEvent(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, deployment.Config{FakeKafka: true})
+	r := setUpByScript(t, deployment.Config{FakeKafka: true})
 	r.CreateSlot()
 	r.Exec(`SELECT pg_copy_logical_replication_slot('outbox_relay', 'behind')`)
 	r.relay = r.Relay("-mode", "polling").Listening(t)

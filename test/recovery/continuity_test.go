@@ -8,12 +8,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-// runSetup runs -setup with the relay's configuration file.
-func (r *rig) runSetup(args ...string) {
-	r.t.Helper()
-	r.MustShell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox-relay.conf -setup ` + strings.Join(args, " "))
-}
-
 // withoutPosition returns a rig whose outbox has no position column. It starts nothing.
 func withoutPosition(t *testing.T) *rig {
 	t.Helper()
@@ -24,7 +18,7 @@ func TestReplacedSlotIsNoticedWithoutPositionColumn(t *testing.T) {
 	t.Parallel()
 	const reason = "another program recreated, advanced or read the slot"
 	r := withoutPosition(t)
-	r.runSetup()
+	r.SetUp()
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.StartWriting()
 	r.AwaitDelivery()
@@ -58,7 +52,7 @@ func TestReplacedSlotIsNoticedWithoutPositionColumn(t *testing.T) {
 func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.runSetup()
+	r.SetUp()
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.stopRelay()
 	r.Exec(`ALTER ROLE outbox_relay SET default_transaction_read_only = on`)
@@ -75,7 +69,7 @@ func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 func TestSnapshotIsRepeatedAfterItsMarkerWasDropped(t *testing.T) {
 	t.Parallel()
 	for record, prepare := range map[string]func(*rig){
-		"progress row":        func(r *rig) { r.runSetup() },
+		"progress row":        func(r *rig) { r.SetUp() },
 		"publication comment": func(r *rig) { r.Exec(`ALTER PUBLICATION outbox_relay OWNER TO outbox_relay`) },
 	} {
 		t.Run(record, func(t *testing.T) {

@@ -66,6 +66,8 @@ func (g *gates) killAt(s step, commits bool) {
 	}
 	_, err = g.holder.Exec(g.Context(), `SELECT pg_advisory_unlock_all()`)
 	g.must(err)
+	// A walsender that has begun to create a slot waits for the open writers, and may not notice that its client is gone.
+	g.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'outbox_relay' AND backend_type = 'walsender'`)
 	g.awaitRelayGone()
 }
 
@@ -78,7 +80,7 @@ func (r *rig) awaitRelayGone() {
 
 func TestKillAtEachStep(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
-		r := start(t, deployment.Config{Server: server})
+		r := start(t, deployment.Config{Server: server, FakeKafka: true})
 		r.relay.Kill(t)
 		r.awaitRelayGone()
 		g := r.installGates(slices.Concat(stepsBeforeSlot, stepsAfterSlot)...)
@@ -110,7 +112,7 @@ func TestKillAtEachStep(t *testing.T) {
 
 func TestNewSlotIsLostBeforeItIsUsed(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.relay.Kill(t)
 	r.awaitRelayGone()
 	toReplication := stepsAfterSlot[0]

@@ -17,7 +17,7 @@ import (
 
 func TestStandbyRelay(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	other := r.Relay().Listening(t)
 	other.Await(t, 0, "waiting for the replication slot")
 	for _, fault := range []func(){r.DropSlot, r.dropSlotInOutage} {
@@ -46,7 +46,7 @@ func TestStandbyRelay(t *testing.T) {
 
 func TestSeveralTables(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{Schemas: []string{"public", "billing"}})
+	r := start(t, deployment.Config{Schemas: []string{"public", "billing"}, FakeKafka: true})
 	r.survive("slot_missing", r.dropSlotInOutage)
 	r.RequireDelivered()
 }
@@ -56,7 +56,7 @@ func TestPartitionedTable(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
 		r := start(t, deployment.Config{Server: server, Table: `CREATE TABLE outbox (` + deployment.Columns + `, PRIMARY KEY (id)) PARTITION BY HASH (id);
 			CREATE TABLE outbox_0 PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 0);
-			CREATE TABLE outbox_1 PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)`})
+			CREATE TABLE outbox_1 PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)`, FakeKafka: true})
 		r.survive("slot_missing", r.dropSlotInOutage)
 		r.RequireDelivered()
 	})
@@ -97,7 +97,7 @@ func TestAvroAndDeadLetters(t *testing.T) {
 
 func TestSetupOnLiveTable(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.StartWriting()
 	r.Relay("-check").MustEnd(t, 0, "would not survive a failover", "-slot.recover")
@@ -149,7 +149,7 @@ func TestTransactionalRelaySendsNoDuplicates(t *testing.T) {
 // Debezium's default publication also carries the relay's own writes to the progress table.
 func TestPublicationForAllTables(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, deployment.Config{})
+	r := setUp(t, deployment.Config{FakeKafka: true})
 	r.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES`)
 	r.begin()
 	r.survive("slot_missing", r.dropSlotInOutage)
@@ -158,8 +158,8 @@ func TestPublicationForAllTables(t *testing.T) {
 
 func TestTableThatWasEmptyAtCheckpoint(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, deployment.Config{})
-	r.relay = r.Relay("-slot.create").Streaming(t)
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	r.relay = r.Relay().Streaming(t)
 	r.awaitCheckpoint()
 	r.survive("slot_missing", func() {
 		r.Outage(func() {
@@ -183,7 +183,7 @@ func (r *rig) awaitPruned() {
 func (r *rig) pruneUntil(condition string) {
 	r.t.Helper()
 	wait.Until(r.t, deployment.Timeout, condition, func(context.Context) error {
-		output, code := r.Shell(`outbox-pruner -config outbox-pruner.conf -once`)
+		output, code := r.Shell(`outbox-pruner -config outbox.conf -once`)
 		if code != 0 || !deployment.Query[bool](r.Deployment, condition) {
 			return fmt.Errorf("exit code %d:\n%s", code, output)
 		}
@@ -193,8 +193,7 @@ func (r *rig) pruneUntil(condition string) {
 
 func TestPrunerRunsThroughRecovery(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
-		r := setUp(t, deployment.Config{Server: server})
-		r.SetUpPruner()
+		r := setUp(t, deployment.Config{Server: server, FakeKafka: true})
 		r.begin()
 		pruner := r.Pruner("-interval", "1s")
 		r.Await(`SELECT min(position) > 25 FROM outbox`)

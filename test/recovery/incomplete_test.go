@@ -102,7 +102,7 @@ func TestPositionBelowOneIsReported(t *testing.T) {
 func TestInsertThenDelete(t *testing.T) {
 	t.Parallel()
 	const reason = "right after they are inserted"
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.insertThenDelete()
 	r.followAdvice(r.requireWarning(reason))
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
@@ -118,7 +118,7 @@ func TestInsertThenDelete(t *testing.T) {
 // Polling cannot see the deleted event, and the stream after polling would discard it.
 func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.insertThenDelete()
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
 	r.Outage(func() {
@@ -139,7 +139,7 @@ func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
 func TestForeignCleanupJob(t *testing.T) {
 	t.Parallel()
 	const reason = "a job other than outbox-pruner"
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.StopWriting()
 	r.awaitCheckpoint()
 	r.Exec(`DELETE FROM outbox`)
@@ -159,7 +159,7 @@ func TestForeignCleanupJob(t *testing.T) {
 
 func TestSequenceResetIsReportedWhileStreaming(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.StopWriting()
 	r.awaitCheckpoint()
 	r.Exec(`SELECT setval('outbox_position_seq', 1)`)
@@ -227,7 +227,7 @@ func TestSwitchToPollingWaitsForRaisedSequence(t *testing.T) {
 func TestBlueGreenSwitchWithoutSetval(t *testing.T) {
 	t.Parallel()
 	binaries := completeBinaries(t, newestMajor)
-	r := start(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}})
+	r := start(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}, FakeKafka: true})
 	green := r.newGreen(binaries)
 	r.Outage(func() {
 		r.cutOver(green)
@@ -241,7 +241,7 @@ func TestBlueGreenSwitchWithoutSetval(t *testing.T) {
 // The position that the setup SQL stores is no checkpoint: older events may wait in the slot.
 func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
 	r.Relay("-slot.create").Streaming(t).Stop(t)
 	r.StartWriting()
 	r.ApplyDDL("-slot.recover")
@@ -267,6 +267,6 @@ func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
 
 func TestLogicalMessagesAreRejectedAtStartup(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, deployment.Config{})
+	r := setUpByScript(t, deployment.Config{FakeKafka: true})
 	r.Relay("-message.prefix.include.list", "outbox").MustEnd(t, exitConfig, "slot.recover", "exist only in the WAL")
 }

@@ -1,6 +1,6 @@
 // Package recovery_test destroys the replication slot under a relay with -slot.recover, while an
 // application writes. Each test has its own PostgreSQL server, and the relay has only the
-// privileges that its setup SQL grants.
+// privileges that -setup grants.
 package recovery_test
 
 import (
@@ -14,5 +14,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	proctest.DetectRaces()
 	goleak.VerifyTestMain(proctest.WithShared(kafkatest.WithShared(pgtest.WithShared(m))))
 }

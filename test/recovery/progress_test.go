@@ -1,10 +1,14 @@
 package recovery_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // requireConfirming requires the relay to deliver events and to release their WAL.
@@ -20,12 +24,11 @@ func TestStreamingContinuesWhileProgressCannotBeStored(t *testing.T) {
 	for name, fault := range map[string]struct{ cause, repair string }{
 		"read-only":          {`ALTER ROLE outbox_relay SET default_transaction_read_only = on`, `ALTER ROLE outbox_relay RESET ALL`},
 		"row-level security": {`ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY`, `ALTER TABLE outbox_relay DISABLE ROW LEVEL SECURITY`},
-		"no index":           {`DROP INDEX outbox_position`, `CREATE INDEX outbox_position ON outbox (position)`},
+		"no index":           {`DROP INDEX outbox_position_idx`, `CREATE INDEX outbox_position_idx ON outbox (position)`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := setUp(t, deployment.Config{FakeKafka: true})
-			r.SetUpPruner()
 			r.begin()
 			r.stopRelay()
 			r.Exec(fault.cause)
@@ -48,13 +51,13 @@ func TestMovedSlotIsNoticedWhileTableCannotBeCheckpointed(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
 	r.stopRelay()
-	r.Exec(`DROP INDEX outbox_position`)
+	r.Exec(`DROP INDEX outbox_position_idx`)
 	r.AwaitWrites()
 	r.Exec(advanceSlotSQL)
 	r.restart()
 	r.awaitLog(0, `"cause":"slot_recreated"`)
 	r.relay.Kill(t)
-	r.Exec(`CREATE INDEX outbox_position ON outbox (position)`)
+	r.Exec(`CREATE INDEX outbox_position_idx ON outbox (position)`)
 	r.restart()
 	r.awaitCheckpoint()
 	r.RequireDelivered()
@@ -69,7 +72,8 @@ func TestLockedProgressTableCausesNoRecovery(t *testing.T) {
 		r.must(err)
 	}
 	exec(`BEGIN; LOCK outbox_relay, outbox IN ACCESS SHARE MODE`) // as pg_dump does
-	r.ApplyDDL()
+	r.ApplyDDL("-slot.recover")
+	r.SetUp()
 	exec(`LOCK outbox_relay`)
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
 	r.requireConfirming()
@@ -84,6 +88,7 @@ func TestRecoveryStaysOnWithoutTheOption(t *testing.T) {
 	t.Parallel()
 	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
 	r.ApplyDDL("-slot.recover")
+	r.CreateSlot()
 	r.begin()
 	r.Relay("-check").MustEnd(t, 0, "delivery survives a failover")
 	if sql := r.MustShell(`outbox-relay -config outbox-relay.conf -print-ddl`); !strings.Contains(sql, `"recover"`) {
@@ -107,4 +112,42 @@ func TestRecoveryStaysOnWithoutTheOption(t *testing.T) {
 	r.Await(`SELECT checkpoint_at IS NOT NULL FROM outbox_relay`)
 	r.survive("slot_missing", r.dropSlotInOutage)
 	r.RequireDelivered()
+}
+
+// The transaction stands for that of a leader whose host has vanished.
+func TestSuccessorNamesTheBackendThatLocksItsRow(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		mode  string
+		fault func(*rig)
+	}{
+		"checkpoint": {"replication", func(*rig) {}},
+		"recovery":   {"replication", func(r *rig) { r.DropSlot() }},
+		"lease":      {"polling", func(*rig) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := setUp(t, deployment.Config{FakeKafka: true, Options: []string{"mode=" + test.mode}})
+			r.restart()
+			r.Exec(r.InsertSQL())
+			r.Await(`SELECT mode = $1 AND done = 1 AND owner IS NOT NULL FROM outbox_relay`, test.mode)
+			r.stopRelay()
+			test.fault(r)
+			leader := r.Connect()
+			_, err := leader.Exec(r.Context(), `BEGIN; UPDATE outbox_relay SET lease_until = lease_until`)
+			r.must(err)
+			backend := fmt.Sprint("backend ", leader.PgConn().PID())
+			r.restart()
+			r.awaitLog(0, backend)
+			wait.Until(t, deployment.Timeout, "/status names "+backend, func(context.Context) error {
+				if status := r.relay.Get(t, "/status"); !strings.Contains(status, backend) {
+					return errors.New(status)
+				}
+				return nil
+			})
+			r.must(leader.Close(r.Context()))
+			r.Exec(r.InsertSQL())
+			r.AwaitDelivery()
+		})
+	}
 }

@@ -20,7 +20,7 @@ func (r *rig) replaceSlot() {
 func TestSlotReplacedDuringSnapshotIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.runSetup()
+	r.SetUp()
 	r.Exec(`GRANT SELECT ON outbox TO outbox_relay; ` + r.InsertSQL())
 	gate := r.Connect()
 	_, err := gate.Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
@@ -35,7 +35,7 @@ func TestSlotReplacedDuringSnapshotIsNoticed(t *testing.T) {
 func TestSlotReplacedAfterManualRecoveryIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.runSetup()
+	r.SetUp()
 	r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.stopRelay()
@@ -53,7 +53,7 @@ func TestSlotReplacedAfterManualRecoveryIsNoticed(t *testing.T) {
 // Recovery cannot act without a checkpoint, and must not hide what a relay without it would notice.
 func TestSlotReplacedBeforeFirstCheckpointIsNoticed(t *testing.T) {
 	t.Parallel()
-	r := setUp(t, deployment.Config{FakeKafka: true})
+	r := setUpByScript(t, deployment.Config{FakeKafka: true})
 	r.CreateSlot()
 	r.relay = r.Relay("-slot.recover=false").Streaming(t)
 	r.stopRelay()

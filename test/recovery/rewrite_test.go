@@ -9,7 +9,7 @@ import (
 // An empty table has no anchor, so only its statistics can show that rows were deleted.
 func TestRewriteOfEmptyOutboxIsNoDeletion(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{FakeKafka: true}), t: t}
+	r := setUp(t, deployment.Config{FakeKafka: true})
 	r.restart()
 	r.Await(`SELECT mode = 'replication' AND state ? 'publications' FROM outbox_relay`)
 	r.Exec(`VACUUM FULL outbox`)

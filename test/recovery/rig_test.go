@@ -36,15 +36,24 @@ func onBothVersions(t *testing.T, test func(*testing.T, pgserver.Config)) {
 	}
 }
 
-// rig is a deployment with -slot.recover and its current relay.
+// rig is a deployment with slot recovery and its current relay.
 type rig struct {
 	*deployment.Deployment
 	t     *testing.T
 	relay *proctest.Relay
 }
 
-// setUp applies the setup SQL and starts nothing.
+// setUp runs -setup and starts nothing.
 func setUp(t *testing.T, config deployment.Config) *rig {
+	t.Helper()
+	if config.Table != "" { // it lacks the position column
+		config.Options = append(config.Options, "slot.recover=true")
+	}
+	return &rig{Deployment: deployment.Recommended(t, config), t: t}
+}
+
+// setUpByScript applies the SQL of -print-ddl instead, as installations older than -setup did.
+func setUpByScript(t *testing.T, config deployment.Config) *rig {
 	t.Helper()
 	config.Options = append(config.Options, "slot.recover=true")
 	r := &rig{Deployment: deployment.New(t, config), t: t}
@@ -62,7 +71,6 @@ func start(t *testing.T, config deployment.Config) *rig {
 
 func (r *rig) begin() {
 	r.t.Helper()
-	r.CreateSlot() // so that -slot.create plays no part
 	r.restart()
 	r.awaitCheckpoint() // the pruner has no proof for earlier rows
 	r.StartWriting()

@@ -22,7 +22,7 @@ func inBothSetups(t *testing.T, test func(*testing.T, *rig)) {
 	t.Run("without a position column", func(t *testing.T) {
 		t.Parallel()
 		r := withoutPosition(t)
-		r.runSetup()
+		r.SetUp()
 		r.relay = r.Relay("-slot.create").Streaming(t)
 		r.StartWriting()
 		test(t, r)
@@ -60,7 +60,7 @@ func TestStreamResumesWithoutPrivilegesOnProgressTable(t *testing.T) {
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 0 })
 	r.Relay("-check").MustEnd(t, 0, "GRANT SELECT")
 
-	r.runSetup()
+	r.SetUp()
 	r.awaitCheckpoint()
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
 	r.requireNewestLast()

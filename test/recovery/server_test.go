@@ -41,7 +41,7 @@ func (r *rig) promote(standby *pgserver.Server) {
 
 func TestStandbyPromoted(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
-		r := setUp(t, deployment.Config{Server: server})
+		r := setUp(t, deployment.Config{Server: server, FakeKafka: true})
 		standby := r.newStandby()
 		r.begin()
 		r.survive("slot_missing", func() {
@@ -59,7 +59,7 @@ func TestStandbyPromoted(t *testing.T) {
 // only because the checkpoint goes back in time with the table.
 func TestLaggingStandbyPromoted(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
-		r := setUp(t, deployment.Config{Server: server})
+		r := setUp(t, deployment.Config{Server: server, FakeKafka: true})
 		standby := r.newStandby()
 		r.begin()
 		r.awaitReplay(standby)
@@ -98,8 +98,7 @@ func completeBinaries(t *testing.T, major int) *pgserver.Binaries {
 func TestMajorUpgrade(t *testing.T) {
 	t.Parallel()
 	from, to := completeBinaries(t, oldestMajor), completeBinaries(t, newestMajor)
-	r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: from}})
-	r.SetUpPruner()
+	r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: from}, FakeKafka: true})
 	r.begin()
 	r.awaitPruned()
 	r.survive("slot_missing", func() {
@@ -132,9 +131,8 @@ func (r *rig) copyTo(target *pgserver.Server, tools *pgserver.Binaries, options 
 func TestDumpAndRestore(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
 		binaries := completeBinaries(t, server.Major)
-		r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}})
+		r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}, FakeKafka: true})
 		target := pgtest.New(t, pgserver.Config{Binaries: binaries, OwnIdentity: true})
-		r.SetUpPruner()
 		r.begin()
 		r.awaitPruned()
 		r.survive("slot_missing", func() {
@@ -172,7 +170,7 @@ func (r *rig) cutOver(green *pgserver.Server) {
 func TestBlueGreenSwitch(t *testing.T) {
 	t.Parallel()
 	binaries := completeBinaries(t, newestMajor)
-	r := start(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}})
+	r := start(t, deployment.Config{Server: pgserver.Config{Binaries: binaries}, FakeKafka: true})
 	green := r.newGreen(binaries)
 	r.survive("slot_missing", func() {
 		r.Outage(func() {

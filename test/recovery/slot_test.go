@@ -30,7 +30,7 @@ func TestSlotDroppedInvalidatedAndRecreated(t *testing.T) {
 // A new process has only the progress row to tell the slots apart.
 func TestSlotRecreatedWhileRelayIsStopped(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.relay.Stop(t)
 	r.AwaitWrites()
 	r.DropSlot()
@@ -43,7 +43,7 @@ func TestSlotRecreatedWhileRelayIsStopped(t *testing.T) {
 
 func TestRestartsCauseNoRecoveryAndNoDuplicates(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	for range 4 {
 		r.Exec(`CHECKPOINT`) // lets restart_lsn advance
 		r.AwaitDelivery()
@@ -59,7 +59,7 @@ func TestRestartsCauseNoRecoveryAndNoDuplicates(t *testing.T) {
 
 func TestRecoveryDuplicatesOnlyEventsAfterCheckpoint(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	var checkpointed []string
 	r.survive("slot_missing", func() {
 		r.Outage(func() {
@@ -98,7 +98,7 @@ func TestKafkaDownDuringRecovery(t *testing.T) {
 // The writer's position is below events that were delivered long before it commits.
 func TestCheckpointKeepsGapOfOpenWriter(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	commit := r.openWriter()
 	r.awaitCheckpointWithGap()
 	r.survive("slot_missing", func() {
@@ -125,7 +125,7 @@ func TestCheckpointKeepsGapOfPreparedTransaction(t *testing.T) {
 
 func TestEventsFlowWhileTransactionDelaysNewSlot(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.survive("slot_missing", func() {
 		commit := r.openWriter()
 		r.dropSlotInOutage()
@@ -141,7 +141,7 @@ func TestEventsFlowWhileTransactionDelaysNewSlot(t *testing.T) {
 // Newer events of a key have been streamed by then, so only completeness is promised.
 func TestRowsLeftOutByPublicationAreRecovered(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	unpublish := func() {
 		r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
 		r.AwaitWrites()
@@ -153,4 +153,16 @@ func TestRowsLeftOutByPublicationAreRecovered(t *testing.T) {
 	if stale := judge.StaleKeys(r.Committed(), r.Consumer.Records()); len(stale) > 0 {
 		t.Errorf("keys that end on an old event: %v", stale)
 	}
+}
+
+func TestRecoveryAfterPrintedSetup(t *testing.T) {
+	t.Parallel()
+	r := setUpByScript(t, deployment.Config{FakeKafka: true})
+	r.SetUpPruner()
+	r.CreateSlot() // so that -slot.create plays no part
+	r.begin()
+	r.Pruner("-interval", "1s")
+	r.survive("slot_missing", r.dropSlotInOutage)
+	r.awaitRunningPruner("outbox")
+	r.RequireDelivered()
 }

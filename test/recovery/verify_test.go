@@ -11,7 +11,7 @@ const exitUndecidable = 5
 // Rows that a recovery will still send are not missing. -verify needs neither REPLICATION nor write access.
 func TestVerifyWhileRecoveryIsPending(t *testing.T) {
 	t.Parallel()
-	r := start(t, deployment.Config{})
+	r := start(t, deployment.Config{FakeKafka: true})
 	r.relay.Stop(t)
 	r.AwaitWrites()
 	r.DropSlot()
