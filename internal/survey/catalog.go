@@ -24,15 +24,25 @@ type Table struct {
 	Owner string // of the lease
 }
 
-// Hazards returns the ways in which the table can lose rows before they are polled.
-func (t *Table) Hazards() (hazards []string) {
-	if t.HasUnlogged() {
-		hazards = append(hazards, "the outbox or one of its partitions is UNLOGGED, so a PostgreSQL crash or failover loses its undelivered events; "+
-			"run ALTER TABLE ... SET LOGGED")
+// Hazards returns the ways in which the table can lose rows before they are polled, with their repairs.
+func (t *Table) Hazards() (hazards []error) {
+	var setLogged []string
+	if t.Unlogged {
+		setLogged = append(setLogged, repair.SetLogged(t.SQL()))
+	}
+	for _, m := range t.Members {
+		if m.Unlogged {
+			setLogged = append(setLogged, repair.SetLogged(m.SQL()))
+		}
+	}
+	if len(setLogged) > 0 {
+		hazards = append(hazards, repair.SQL(
+			errors.New("the outbox or one of its partitions is UNLOGGED, so a PostgreSQL crash or failover loses its undelivered events"), setLogged...))
 	}
 	if key := t.Cascade; key.Name != "" {
-		hazards = append(hazards, fmt.Sprintf("foreign key %s has ON DELETE CASCADE, so deleting a referenced row deletes events that may not have been polled; "+
-			"run %s", key.Name, repair.WithLockTimeout("ALTER TABLE "+key.Table.SQL()+" DROP CONSTRAINT "+replication.Quote(key.Name))))
+		hazards = append(hazards, repair.SQL(
+			fmt.Errorf("foreign key %s has ON DELETE CASCADE, so deleting a referenced row deletes events that may not have been polled", key.Name),
+			repair.WithLockTimeout("ALTER TABLE "+key.Table.SQL()+" DROP CONSTRAINT "+replication.Quote(key.Name))))
 	}
 	return hazards
 }

@@ -46,7 +46,7 @@ func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uin
 		o.unresumed, o.read = rows[t.OID], rows[t.OID].Clone()
 		o.changes.writes, o.changes.catalog = entries[t.OID].Writes, entries[t.OID].Catalog
 		for _, hazard := range t.Hazards() {
-			o.log.Warn().Msg(hazard)
+			o.log.Warn().Err(hazard).Msg("the outbox can lose events before they are polled")
 		}
 		joining[i] = o
 	}

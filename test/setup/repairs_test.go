@@ -62,8 +62,7 @@ func TestCheckWarnsAboutRowsThatCanVanish(t *testing.T) {
 	r := newRig(t, defaultOutbox+"; CREATE TABLE orders (id text PRIMARY KEY); ALTER TABLE outbox ADD FOREIGN KEY (aggregateid) REFERENCES orders ON DELETE CASCADE")
 	command := r.command + " -mode polling"
 	r.repair(r.check(command, 2), "polling")
-	_, advice, _ := strings.Cut(r.find(r.check(command, 0), "hazard", "warning").Message, "; run ")
-	r.exec(advice)
+	r.exec(r.find(r.check(command, 0), "hazard", "warning").Repair)
 	r.mustLack(r.check(command, 0), "hazard")
 }
 

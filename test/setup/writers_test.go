@@ -84,8 +84,7 @@ func TestCheckWarnsAboutACascadeOnAPartition(t *testing.T) {
 	d := newDeployment(t, newest(t), `CREATE TABLE outbox (id uuid, `+columns+`) PARTITION BY LIST (aggregatetype); CREATE TABLE orders (id text PRIMARY KEY);
 		CREATE TABLE outbox_orders PARTITION OF outbox (FOREIGN KEY (aggregateid) REFERENCES orders ON DELETE CASCADE) DEFAULT`, "mode=polling")
 	d.setUp("", 0)
-	_, advice, _ := strings.Cut(d.find(d.check(d.command, 0), "hazard", "warning").Message, "; run ")
-	d.exec(advice)
+	d.exec(d.find(d.check(d.command, 0), "hazard", "warning").Repair)
 	d.mustLack(d.check(d.command, 0), "hazard")
 }
 

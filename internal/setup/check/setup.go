@@ -92,7 +92,8 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 	if n.Mode == polling.Polls {
 		for _, t := range tables {
 			for _, hazard := range t.Hazards() {
-				n.warn("hazard", "", "%s: %s", t, hazard)
+				advice := repair.Explain(hazard)
+				n.warn("hazard", advice.Repair, "%s: %s", t, advice.Cause)
 			}
 		}
 	}
