@@ -117,12 +117,15 @@ func Within(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do f
 const commitTimeout = 10 * time.Minute
 
 // AwaitingCommit is Within for a caller that loses nothing while the commit waits for a synchronous
-// standby, and that notices a dead server by other means. Only do is subject to Timeout.
+// standby, and that notices a dead server by other means. Only the commit is exempt from Timeout.
 func AwaitingCommit(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
 	ctx, cancel := bound(ctx, commitTimeout)
 	defer cancel()
 	tx := pgsession.Tx{Timeout: commitTimeout, LockTimeout: lockTimeout, Settings: settings}
+	beginning := time.AfterFunc(Timeout, cancel)
+	defer beginning.Stop()
 	return Classify(tx.Run(ctx, conn, func(ctx context.Context) error {
+		beginning.Stop()
 		ctx, cancel := context.WithTimeout(ctx, Timeout)
 		defer cancel()
 		return do(ctx)

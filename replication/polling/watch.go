@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
@@ -113,11 +114,12 @@ func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 // Check returns the outbox tables, or everything that would keep a relay from polling
 // them, with the SQL that mends it. It changes nothing.
 func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+	return pgsession.Query(ctx, cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) ([]*schema.Relation, error) {
+		return check(ctx, conn, cfg)
+	})
+}
+
+func check(ctx context.Context, conn *pgx.Conn, cfg Config) ([]*schema.Relation, error) {
 	tables, err := survey.AllReady(ctx, conn, &cfg)
 	if err != nil {
 		return nil, err

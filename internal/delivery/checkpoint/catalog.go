@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
@@ -38,7 +39,7 @@ type catalog struct {
 func (s *Session) survey(ctx context.Context) error {
 	s.surveyedAt = time.Now()
 	err := s.transact(ctx, func(ctx context.Context) error {
-		found, err := survey.Outboxes(ctx, s.conn, &s.cfg.Config)
+		found, err := survey.Outboxes(ctx, s.link.conn, &s.cfg.Config)
 		if err != nil {
 			return err
 		}
@@ -46,7 +47,7 @@ func (s *Session) survey(ctx context.Context) error {
 		for _, t := range found.Ready {
 			s.ready[t.OID] = t
 		}
-		s.publications, err = publications(ctx, s.conn, slices.Collect(maps.Keys(s.ready)))
+		s.publications, err = dbstate.PublicationVersions(ctx, s.link.conn, slices.Collect(maps.Keys(s.ready)))
 		return err
 	})
 	if replication.Reason(err) == "no_table" {
@@ -82,11 +83,11 @@ func (s *Session) join(ctx context.Context) error {
 }
 
 func (s *Session) track(ctx context.Context, rows []progress.Row) error {
-	described, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, progress.OIDs(rows))
+	described, err := cursor.DescribeAll(ctx, s.link.conn, s.cfg.Position, progress.OIDs(rows))
 	if err != nil {
 		return err
 	}
-	now, err := query.CurrentLSN(ctx, s.conn)
+	now, err := query.CurrentLSN(ctx, s.link.conn)
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,7 @@ func (s *Session) watchCatalog(ctx context.Context) error {
 	s.overviewAt = time.Now()
 	var entries []progress.Entry
 	err := s.transact(ctx, func(ctx context.Context) (err error) {
-		entries, err = s.cfg.store().Overview(ctx, s.conn)
+		entries, err = s.cfg.store().Overview(ctx, s.link.conn)
 		return err
 	})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // load reads the progress rows, which must all be in replication mode.
 func (s *Session) load(ctx context.Context) (rows []progress.Row, err error) {
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		rows, err = s.cfg.store().Load(ctx, s.conn)
+		rows, err = s.cfg.store().Load(ctx, s.link.conn)
 		return err
 	})
 	if err != nil {
@@ -78,10 +78,10 @@ func (s *Session) claimAgain(ctx context.Context) error {
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 	claim := progress.Claim{All: all, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		if err := s.cfg.store().Tidy(ctx, s.conn, slices.Collect(maps.Keys(s.tables))); err != nil {
+		if err := s.cfg.store().Tidy(ctx, s.link.conn, slices.Collect(maps.Keys(s.tables))); err != nil {
 			return err
 		}
-		rows, err = s.cfg.store().Claim(ctx, s.conn, claim)
+		rows, err = s.cfg.store().Claim(ctx, s.link.conn, claim)
 		return err
 	})
 	return rows, err

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -23,7 +22,6 @@ import (
 
 // comparison is the part of that state that all tables share.
 type comparison struct {
-	sequences cursor.SequenceReader
 	writers   cursor.WriterWait
 	barrier   pglogrepl.LSN // the session's first
 	sampledAt time.Time     // of probe.sample
@@ -96,9 +94,7 @@ func (s *Session) readSequences(ctx context.Context) error {
 	for i, t := range tables {
 		oids[i] = t.numbered.SequenceOID
 	}
-	ctx, cancel := query.Bound(ctx)
-	defer cancel()
-	values, err := s.sequences.Read(ctx, s.conn, oids)
+	values, err := s.db.readSequences(ctx, oids)
 	if err != nil {
 		return err
 	}
@@ -170,7 +166,7 @@ func (s *Session) checkWriters(ctx context.Context) error {
 		}
 	}
 	if len(awaited) > 0 {
-		if ended, err := s.writers.Ended(ctx, s.conn, awaited); !ended {
+		if ended, err := s.db.writersEnded(ctx, &s.writers, awaited); !ended {
 			return err
 		}
 	}
@@ -215,7 +211,7 @@ func (t *table) sweeps() bool {
 // probe looks for rows that the cursor does not cover, and closes the gaps that have none.
 func (s *Session) probe(ctx context.Context, t *table) (err error) {
 	if t.sweeps() {
-		late, err := t.numbered.LowestRow(ctx, s.conn, t.cursor.Skipped)
+		late, err := s.db.lowestRow(ctx, t.numbered, t.cursor.Skipped)
 		if err != nil {
 			return err
 		}
@@ -224,7 +220,7 @@ func (s *Session) probe(ctx context.Context, t *table) (err error) {
 			t.suspect, t.sweptAt = &suspect{position: late}, time.Time{}
 		}
 	}
-	if t.lowest, err = t.numbered.LowestRow(ctx, s.conn, t.open(t.sample).Within(1, t.sample)); err != nil {
+	if t.lowest, err = s.db.lowestRow(ctx, t.numbered, t.open(t.sample).Within(1, t.sample)); err != nil {
 		return err
 	}
 	empty := min(t.settled, t.sample)
@@ -240,7 +236,7 @@ func (s *Session) probe(ctx context.Context, t *table) (err error) {
 		t.dirty = true
 	}
 
-	deleted, err := t.absentAmong(ctx, s.conn, t.absentSettled)
+	deleted, err := t.absentAmong(ctx, s.db, t.absentSettled)
 	if err != nil {
 		return err
 	}
@@ -253,7 +249,7 @@ func (s *Session) probe(ctx context.Context, t *table) (err error) {
 
 func (s *Session) coverOnTrust(ctx context.Context, t *table) error {
 	upTo := t.trust.upTo
-	skipped, err := t.numbered.FindSkipped(ctx, s.conn, upTo)
+	skipped, err := s.db.findSkipped(ctx, t.numbered, upTo)
 	if err == nil && !t.based && s.cfg.Recover && !s.stream.Snapshotted {
 		err = s.warnAboutOlderRows(ctx, t, upTo)
 	}
@@ -269,15 +265,9 @@ func (s *Session) coverOnTrust(ctx context.Context, t *table) error {
 	return s.visit(ctx, t, new(batch))
 }
 
-// maxCounted bounds the count of older rows, so that a large table does not delay the checkpoint.
-const maxCounted = 100_000
-
 // warnAboutOlderRows counts the rows up to a position that this session has not streamed.
 func (s *Session) warnAboutOlderRows(ctx context.Context, t *table, upTo int64) error {
-	var rows int64
-	err := s.conn.QueryRow(ctx, t.numbered.SQL(`SELECT count(*) FROM (SELECT FROM $outbox
-		WHERE $position <= $1::int8 AND NOT $position::int8 <@ $2::text::int8multirange LIMIT $3::int8) older`),
-		upTo, string(t.unsaved.Multirange()), maxCounted).Scan(&rows)
+	rows, err := s.db.countRows(ctx, t.numbered, upTo, t.unsaved)
 	if err != nil {
 		return fmt.Errorf("count the rows of %s that predate the checkpoint: %w", t.numbered.Name, err)
 	}

@@ -15,7 +15,7 @@ import (
 // Leave is Run for a session that was opened with Stream.Leaving. It returns nil once polling can
 // take over. Until then, it calls blocked with what delays that, other than a backlog.
 func (s *Session) Leave(ctx context.Context, acked func() pglogrepl.LSN, blocked func(error)) error {
-	r := &runner{Session: s, acked: acked}
+	r := &runner{Session: s, acked: acked, recover: s.recoverUnstreamed}
 	return r.loop(ctx, func() bool {
 		obstacle, based := errors.Join(s.storeErr, s.setupErr), len(s.tables) > 0
 		for _, t := range s.tables {
@@ -97,7 +97,9 @@ func (s *Session) SwitchToPolling(ctx context.Context) error {
 		}
 	}
 	writes := writesOf(tables)
-	err := s.transact(ctx, func(ctx context.Context) error { return s.cfg.store().ReleaseAll(ctx, s.conn, writes, progress.Polls) })
+	err := s.transact(ctx, func(ctx context.Context) error {
+		return s.cfg.store().ReleaseAll(ctx, s.link.conn, writes, progress.Polls)
+	})
 	if err == nil {
 		s.claimed = false
 		s.ledger.allow(unlimited)
@@ -120,7 +122,7 @@ func (s *Session) prepareForPolling(ctx context.Context, t *table) error {
 	}
 	// The newer rows must be sent again, or a key would end on an old event.
 	t.state.Bypassed = true
-	missing, err := t.numbered.LowestRow(ctx, s.conn, t.cursor.Gaps)
+	missing, err := s.db.lowestRow(ctx, t.numbered, t.cursor.Gaps)
 	if missing != 0 {
 		t.rewind(missing - 1)
 	}

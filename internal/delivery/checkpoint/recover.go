@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
@@ -186,7 +187,7 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
 func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
-	switched, err := s.cfg.switchToPolling(ctx, s.conn, rows, cause)
+	switched, err := s.cfg.switchToPolling(ctx, s.link.conn, rows, cause)
 	if switched {
 		s.recovering = true
 		return &RecoveryStarted{cause}
@@ -202,7 +203,7 @@ func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 	}
 	var published map[uint32]string
 	err = query.Pinned(ctx, conn, func(ctx context.Context) (err error) {
-		published, err = publications(ctx, conn, progress.OIDs(rows))
+		published, err = dbstate.PublicationVersions(ctx, conn, progress.OIDs(rows))
 		return err
 	})
 	if err != nil {

@@ -33,6 +33,7 @@ type Status struct {
 type runner struct {
 	*Session
 	acked   func() pglogrepl.LSN
+	recover func(context.Context) error // starts a recovery, because a row is missing
 	roundAt time.Time
 	sampled bool // the last step began a round, and the next one compares
 }
@@ -42,7 +43,7 @@ type runner struct {
 //
 // It returns nil when ctx is done. Any error, which may be a *RecoveryStarted, must end the session.
 func (s *Session) Run(ctx context.Context, acked func() pglogrepl.LSN, observe func(Status)) error {
-	r := &runner{Session: s, acked: acked}
+	r := &runner{Session: s, acked: acked, recover: s.recoverUnstreamed}
 	err := r.loop(ctx, func() bool {
 		observe(s.status)
 		return false
@@ -95,7 +96,7 @@ func (r *runner) step(ctx context.Context) error {
 		return nil
 	}
 	if r.storeErr != nil {
-		if err := r.reconnect(ctx); err != nil {
+		if err := r.db.reconnect(ctx); err != nil {
 			return err
 		}
 	}
@@ -137,7 +138,7 @@ func (r *runner) beginRound(ctx context.Context) error {
 		// A server that shuts down waits for a confirmation, which needs this connection.
 		ctx, cancel := query.Bound(ctx)
 		defer cancel()
-		return r.conn.Ping(ctx)
+		return r.link.conn.Ping(ctx)
 	}
 	if err := r.watchCatalog(ctx); err != nil {
 		return err
@@ -159,7 +160,7 @@ func (r *runner) checkStream(ctx context.Context, acked pglogrepl.LSN) error {
 		return err
 	}
 	r.cfg.Log.Warn().Stringer("table", missing.numbered.Name).Int64("position", missing.suspect.position).Msg("the stream did not carry a committed row")
-	return r.recoverUnstreamed(ctx)
+	return r.recover(ctx)
 }
 
 // report logs when a problem starts or ends.

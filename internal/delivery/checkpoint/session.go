@@ -20,10 +20,8 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/survey"
@@ -55,7 +53,8 @@ type Stream struct {
 type Session struct {
 	cfg    config
 	stream Stream
-	conn   *pgx.Conn
+	link   *connection
+	db     database // link, for the work of a step
 	filter *filter
 	gate   gate
 	ledger *ledger
@@ -85,17 +84,27 @@ func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
 // Open begins a relay's turn to read the WAL. With Config.Recover, it returns a *RecoveryStarted
 // if the slot may lack events. A progress table that cannot be written is no error: Run reports it.
 func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, error) {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	dialing, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()
-	conn, err := cfg.Dial(ctx)
+	conn, err := cfg.Dial(dialing)
 	if err != nil {
 		return nil, err
 	}
+	s := newSession(cfg, stream)
+	s.link = &connection{config: &s.cfg, conn: conn}
+	s.db = s.link
+	if err := s.begin(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func newSession(cfg progress.Config, stream Stream) *Session {
 	cfg.Owner = progress.StreamOwner(cfg.Owner, progress.HistoryOf(stream.Start))
 	s := &Session{
 		cfg:      config{cfg},
 		stream:   stream,
-		conn:     conn,
 		openedAt: time.Now(),
 		filter:   &filter{column: cfg.Position},
 		gate:     gate{passed: make(map[uint32]bool)},
@@ -107,16 +116,14 @@ func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, er
 	if stream.Previous != nil {
 		s.adopt(stream.Previous)
 	}
-	if err := s.begin(ctx); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
+	return s
 }
 
 func (s *Session) begin(ctx context.Context) error {
 	if s.stream.Leaving {
-		found, err := survey.Outboxes(ctx, s.conn, &s.cfg.Config)
+		bounded, cancel := query.Bound(ctx)
+		defer cancel()
+		found, err := survey.Outboxes(bounded, s.link.conn, &s.cfg.Config)
 		if err != nil {
 			return err
 		}
@@ -151,7 +158,7 @@ func (s *Session) adopt(previous *Session) {
 // Close closes the connection. It does nothing for a nil Session.
 func (s *Session) Close() {
 	if s != nil {
-		replication.CloseSQL(s.conn) //nolint:errcheck // nothing depends on it
+		replication.CloseSQL(s.link.conn) //nolint:errcheck // nothing depends on it
 	}
 }
 
@@ -186,44 +193,12 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 // Confirmable returns how far the slot may be confirmed when the stream is acknowledged up to acked.
 func (s *Session) Confirmable(acked pglogrepl.LSN) pglogrepl.LSN { return s.ledger.confirmable(acked) }
 
-// localCommitSQL keeps a commit from waiting for a synchronous standby that may be this relay, whose
-// confirmation waits for the commit.
-const localCommitSQL = `SELECT pg_catalog.set_config('synchronous_commit', 'local', true)
-	FROM lower(current_setting('synchronous_standby_names')) names
-	WHERE strpos(names, '*') > 0 OR strpos(names, lower(current_setting('application_name'))) > 0`
-
 // lockTimeout keeps a transaction from waiting for long behind DDL, or behind a leader that has vanished.
 const lockTimeout = 2 * time.Second
 
 // transact runs do in a pinned transaction that waits only briefly for a lock.
 func (s *Session) transact(ctx context.Context, do func(context.Context) error) error {
-	return s.cfg.store().Explain(ctx, s.conn, s.transactWithin(ctx, lockTimeout, do))
-}
-
-func (s *Session) transactWithin(ctx context.Context, lockTimeout time.Duration, do func(context.Context) error) error {
-	return query.AwaitingCommit(ctx, s.conn, lockTimeout, func(ctx context.Context) error {
-		if _, err := s.conn.Exec(ctx, localCommitSQL); err != nil {
-			return err
-		}
-		return do(ctx)
-	})
-}
-
-// reconnect replaces a connection that is closed, or that began while the database or role was
-// read-only by default: it would stay so after that setting is removed.
-func (s *Session) reconnect(ctx context.Context) error {
-	if !s.conn.IsClosed() && s.conn.PgConn().ParameterStatus("default_transaction_read_only") != "on" {
-		return nil
-	}
-	ctx, cancel := query.Bound(ctx)
-	defer cancel()
-	conn, err := s.cfg.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	s.Close()
-	s.conn, s.sequences = conn, cursor.SequenceReader{}
-	return nil
+	return s.cfg.store().Explain(ctx, s.link.conn, s.db.transact(ctx, lockTimeout, do))
 }
 
 // retryEvery is how often a session tries again to use a table after a failure.
@@ -233,7 +208,7 @@ const retryEvery = 2 * time.Second
 // stream continues without a limit. That can cost duplicates later, but never a gap.
 func (s *Session) tolerate(err error) error {
 	_, rejected := errors.AsType[*pgconn.PgError](err)
-	if !rejected || s.conn.IsClosed() {
+	if !rejected || s.db.broken() {
 		return err
 	}
 	s.storeErr, s.retryAt = err, time.Now().Add(retryEvery)

@@ -2,15 +2,15 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -20,25 +20,20 @@ import (
 // readSlot returns the relay's slot, and why it is unusable if it is. A slot of that name that
 // belongs to something else is left for package start to reject.
 func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, progress.RecoveryCause, error) {
-	slot := new(start.Slot)
-	var database string
-	var end pglogrepl.LSN
-	err := conn.QueryRow(ctx, `SELECT to_jsonb(s), current_database()::text, pg_current_wal_insert_lsn()::text
-		FROM pg_catalog.pg_replication_slots s WHERE slot_name = $1`, c.Name).Scan(slot, &database, &end)
-	_, lost := slot.Lost()
+	status, err := dbstate.ReadSlot(ctx, conn, c.Name)
+	slot := (*start.Slot)(status.Slot)
+	_, invalidated := status.Lost()
 	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return nil, progress.SlotMissing, nil
 	case err != nil:
-		return nil, "", fmt.Errorf("look up replication slot %q: %w", c.Name, err)
-	case slot.Fits(c.Name, database) != nil:
+		return nil, "", err
+	case slot == nil:
+		return nil, progress.SlotMissing, nil
+	case status.Conflict != nil || status.State != dbstate.SlotLost:
 		return slot, "", nil
-	case lost:
+	case invalidated:
 		return slot, progress.SlotLost, nil
-	case pglogrepl.LSN(slot.ConfirmedFlushLSN) > end:
-		return slot, progress.SlotAhead, nil
 	}
-	return slot, "", nil
+	return slot, progress.SlotAhead, nil
 }
 
 // dropUnusableSlot drops an invalidated slot, but only while the tables are polled, and not if
@@ -54,7 +49,9 @@ func (c *config) dropUnusableSlot(ctx context.Context, conn *pgx.Conn) error {
 // checkSlot starts a recovery if the slot that the stream reads may lack events. The comparison
 // would find those too, but only after newer events were sent.
 func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
-	record, err := s.cfg.store().LoadSlotRecord(ctx, s.conn)
+	bounded, cancel := query.Bound(ctx)
+	defer cancel()
+	record, err := s.cfg.store().LoadSlotRecord(bounded, s.link.conn)
 	if err != nil {
 		return err
 	}
@@ -68,7 +65,7 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	}
 	var cause progress.RecoveryCause
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		cause, err = s.cfg.suspect(ctx, s.conn, tracked, &slot, moved)
+		cause, err = s.cfg.suspect(ctx, s.link.conn, tracked, &slot, moved)
 		return err
 	})
 	if err != nil || cause == "" {
@@ -88,7 +85,7 @@ func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Ro
 	if err != nil {
 		return "", err
 	}
-	published, err := publications(ctx, conn, progress.OIDs(rows))
+	published, err := dbstate.PublicationVersions(ctx, conn, progress.OIDs(rows))
 	if err != nil {
 		return "", err
 	}
@@ -133,47 +130,19 @@ func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *pro
 	return position != 0, err
 }
 
-// publications returns a value for each table that changes when a publication that may include it
-// is created, altered or dropped. It is only a hint, and need not see every change.
-func publications(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]string, error) {
-	bySchema := "''"
-	if !strings.HasPrefix(conn.PgConn().ParameterStatus("server_version"), "14") {
-		bySchema = `coalesce((SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_catalog.pg_publication_namespace n WHERE n.pnnspid = c.relnamespace), '')`
-	}
-	versions := make(map[uint32]string, len(tables))
-	var oid uint32
-	var version string
-	err := replication.EachRow(ctx, conn, []any{&oid, &version}, func() error {
-		versions[oid] = version
-		return nil
-	}, `WITH unlisted AS MATERIALIZED (SELECT oid, xmin::text AS version FROM pg_catalog.pg_publication p
-			WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid))
-		SELECT c.oid, ARRAY(SELECT version FROM (SELECT oid, version || '/' AS version FROM unlisted
-			UNION ALL SELECT p.oid, concat(p.xmin, '/', r.xmin) FROM pg_catalog.pg_publication_rel r
-				JOIN pg_catalog.pg_publication p ON p.oid = r.prpubid WHERE r.prrelid = c.oid) versions ORDER BY oid)::text || `+bySchema+`
-		FROM pg_catalog.pg_class c WHERE c.oid = ANY ($1::oid[])`, tables)
-	if err != nil {
-		return nil, fmt.Errorf("look up the publications: %w", err)
-	}
-	return versions, nil
+// Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
+func Describe(ctx context.Context, shared progress.Config) (Stream, error) {
+	cfg := config{shared}
+	return pgsession.Query(ctx, cfg.Dial, query.Timeout, cfg.describeStream)
 }
 
-// Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
-func Describe(ctx context.Context, shared progress.Config) (stream Stream, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
-	defer cancel()
-	cfg := config{shared}
-	conn, err := cfg.Dial(ctx)
-	if err != nil {
-		return stream, err
-	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
-	slot, unusable, err := cfg.readSlot(ctx, conn)
+func (c *config) describeStream(ctx context.Context, conn *pgx.Conn) (stream Stream, _ error) {
+	slot, unusable, err := c.readSlot(ctx, conn)
 	if err != nil {
 		return stream, err
 	}
 	if unusable != "" || !slot.Active {
-		return stream, replication.Transient.Problem("stream_ended", "no stream is reading replication slot %q", cfg.Name)
+		return stream, replication.Transient.Problem("stream_ended", "no stream is reading replication slot %q", c.Name)
 	}
 	stream.ungated = true // the caller would not know what to do about ErrOlderRows
 	stream.Slot, stream.Start.Confirmed = *slot, pglogrepl.LSN(slot.ConfirmedFlushLSN)

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
 )
 
 // auditBudget bounds the time that one step spends on tables without acknowledged rows.
@@ -50,16 +49,13 @@ const tableLockTimeout = 200 * time.Millisecond
 
 // onTable runs do in a transaction. A table that is locked, changed or dropped fails alone.
 func (s *Session) onTable(ctx context.Context, t *table, do func(context.Context) error) error {
-	err := s.transactWithin(ctx, tableLockTimeout, do)
-	if t.failure = err; err == nil || s.conn.IsClosed() {
+	err := s.db.transact(ctx, tableLockTimeout, do)
+	if t.failure = err; err == nil || s.db.broken() {
 		return err
 	}
 	t.failure = fmt.Errorf("the checkpoint of %s is not advancing: %w", t.numbered.Name, err)
 	t.due, t.redefined, t.retryAt = true, true, time.Now().Add(retryEvery)
-	ctx, cancel := query.Bound(ctx)
-	defer cancel()
-	dropped, err := progress.Dropped(ctx, s.conn, []uint32{t.numbered.Origin.Table})
-	t.dropped = len(dropped) > 0
+	t.dropped, err = s.db.dropped(ctx, t.numbered.Origin.Table)
 	return err
 }
 
@@ -89,17 +85,13 @@ func (s *Session) write(ctx context.Context, acked pglogrepl.LSN, last bool) err
 			tables, before = append(tables, t), append(before, t.stored)
 		}
 	}
-	var raised progress.Raised
-	err := s.transact(ctx, func(ctx context.Context) (err error) {
-		// The limit comes first, because it can tell only then that the server is idle.
-		if raised, err = s.raise(ctx, acked); err != nil {
-			return err
+	u := update{acked: acked, migrated: s.migrated, last: last, doubts: map[*progress.StoredRow]string{}, checkpoints: writesOf(tables)}
+	for _, t := range s.tables {
+		if s.cfg.Recover && t.doubt != "" {
+			u.doubts[&t.stored] = t.doubt
 		}
-		if err := s.save(ctx, tables); err != nil || !last || !s.migrated {
-			return err
-		}
-		return s.cfg.store().Stopped(ctx, s.conn)
-	})
+	}
+	raised, err := s.db.store(ctx, u)
 	if err != nil {
 		for i, t := range tables {
 			t.stored = before[i]
@@ -121,25 +113,6 @@ func (s *Session) write(ctx context.Context, acked pglogrepl.LSN, last bool) err
 	return nil
 }
 
-func (s *Session) raise(ctx context.Context, acked pglogrepl.LSN) (progress.Raised, error) {
-	if s.migrated {
-		return s.cfg.store().RaiseLimit(ctx, s.conn, acked)
-	}
-	barrier, err := s.cfg.store().Touch(ctx, s.conn)
-	return progress.Raised{Limit: unlimited, Barrier: barrier}, err
-}
-
-func (s *Session) save(ctx context.Context, tables []*table) error {
-	for _, t := range s.tables {
-		if s.cfg.Recover && t.doubt != "" {
-			if err := s.cfg.store().StoreDoubt(ctx, s.conn, &t.stored, t.doubt); err != nil {
-				return err
-			}
-		}
-	}
-	return s.cfg.store().SaveCheckpoints(ctx, s.conn, writesOf(tables))
-}
-
 func writesOf(tables []*table) (writes []progress.Write) {
 	for _, t := range tables {
 		writes = append(writes, progress.Write{Row: &t.stored, Record: t.record()})
@@ -155,7 +128,7 @@ func (s *Session) Flush(ctx context.Context, acked pglogrepl.LSN, stopping bool)
 	if !lastChance && (!s.claimed || !s.migrated || s.recovering) {
 		return nil
 	}
-	if err := s.reconnect(ctx); err != nil { // a statement of Run may have been interrupted
+	if err := s.db.reconnect(ctx); err != nil { // a statement of Run may have been interrupted
 		return err
 	}
 	if lastChance {

@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
@@ -83,7 +81,7 @@ func (t *table) record() progress.Record {
 // visit checks a table's numbering, and adds acknowledged rows to its cursor. b may be nil.
 func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 	if t.redefined {
-		numbered, err := cursor.Describe(ctx, s.conn, s.cfg.Position, t.numbered.Origin.Table)
+		numbered, err := s.db.describe(ctx, t.numbered.Origin.Table)
 		if err != nil {
 			return err
 		}
@@ -104,9 +102,11 @@ func (s *Session) visit(ctx context.Context, t *table, b *batch) (err error) {
 	// A streamed transaction may still be invisible, and so above the snapshot's xmax.
 	t.state.Origin, t.state.Verified = t.numbered.Origin, cursor.Horizon{Oldest: seen.Now.Oldest, Next: max(seen.Now.Next, t.state.Verified.Next)}
 	if b != nil {
-		if err := s.conn.QueryRow(ctx, `SELECT pg_current_xact_id()::text::int8`).Scan(&t.state.Verified.Next); err != nil {
-			return fmt.Errorf("read the current transaction id: %w", err)
+		xid, err := s.db.currentXID(ctx)
+		if err != nil {
+			return err
 		}
+		t.state.Verified.Next = xid
 	}
 	if name := t.numbered.Name.String(); name != t.state.Table {
 		t.state.Table, t.dirty = name, true
@@ -122,7 +122,7 @@ func (s *Session) readActivity(ctx context.Context, t *table) error {
 	if t.cursor.Anchor != nil && time.Since(t.activityAt) < overviewEvery {
 		return nil
 	}
-	now, err := t.numbered.Activity(ctx, s.conn)
+	now, err := s.db.activity(ctx, t.numbered)
 	if err != nil {
 		return err
 	}
@@ -133,25 +133,17 @@ func (s *Session) readActivity(ctx context.Context, t *table) error {
 }
 
 // checkNumbering observes the table, and adapts the cursor if its positions are being reused.
-func (s *Session) checkNumbering(ctx context.Context, t *table) (seen *cursor.Observation, err error) {
-	var reset *cursor.Reset
+func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observation, error) {
+	seen, reset, err := s.db.check(ctx, t)
 	switch {
-	case t.found == nil:
-		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, cursor.Shallow); err == nil {
-			reset, err = t.numbered.Check(ctx, s.conn, &t.cursor, t.state.Verified, seen)
-		}
-	case t.based:
-		seen, reset, err = t.found.Check(ctx, s.conn, t.numbered)
-		if err == nil && t.found.Fresh {
-			err = s.warnAboutOlderRows(ctx, t, t.found.Done)
-		}
-	default:
-		if seen, err = t.numbered.Observe(ctx, s.conn, &t.cursor, cursor.Shallow); err == nil {
-			t.rebase(seen.Last)
-		}
+	case err != nil || t.found == nil:
+	case !t.based:
+		t.rebase(seen.Last)
+	case t.found.Fresh:
+		err = s.warnAboutOlderRows(ctx, t, t.found.Done)
 	}
 	if err == nil && reset != nil && !reset.Harmless {
-		t.state.Renumbered, err = query.CurrentLSN(ctx, s.conn)
+		t.state.Renumbered, err = s.db.currentLSN(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -203,7 +195,7 @@ func (s *Session) addAcked(ctx context.Context, t *table, b *batch) error {
 	fresh := b.positions.Within(1, t.last) // higher positions predate a reset of the sequence
 	if t.based {
 		s.warnIfReused(t, fresh)
-		absent, err := t.absentAmong(ctx, s.conn, fresh.Within(fresh.Max()-maxChecked, t.last))
+		absent, err := t.absentAmong(ctx, s.db, fresh.Within(fresh.Max()-maxChecked, t.last))
 		if err != nil {
 			return err
 		}
@@ -254,11 +246,11 @@ func (s *Session) warnIfReused(t *table, positions cursor.Ranges) {
 }
 
 // absentAmong returns the positions of a set that have no visible row.
-func (t *table) absentAmong(ctx context.Context, conn *pgx.Conn, positions cursor.Ranges) (cursor.Ranges, error) {
+func (t *table) absentAmong(ctx context.Context, db database, positions cursor.Ranges) (cursor.Ranges, error) {
 	if len(positions) == 0 {
 		return nil, nil
 	}
-	unused, err := t.numbered.Unused(ctx, conn, cursor.Range{Lo: positions[0].Lo, Hi: positions.Max()})
+	unused, err := db.unused(ctx, t.numbered, cursor.Range{Lo: positions[0].Lo, Hi: positions.Max()})
 	return positions.Intersect(unused), err
 }
 
@@ -271,7 +263,7 @@ func (s *Session) moveAnchor(ctx context.Context, t *table) error {
 	if !t.based || above.Len() <= 0 {
 		return nil
 	}
-	anchor, err := t.numbered.FindAnchor(ctx, s.conn, above, s.cfg.EventColumns)
+	anchor, err := s.db.findAnchor(ctx, t.numbered, above)
 	if anchor != nil && t.cursor.Covers(anchor.Position) {
 		t.cursor.Anchor, t.dirty = anchor, true
 	}

@@ -1,0 +1,34 @@
+package dbstate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// PublicationVersions returns a value for each table that changes when a publication that may include it
+// is created, altered or dropped. It is only a hint, and need not see every change. Checkpoints store it.
+func PublicationVersions(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]string, error) {
+	bySchema := "''"
+	if !strings.HasPrefix(conn.PgConn().ParameterStatus("server_version"), "14") {
+		bySchema = `coalesce((SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_catalog.pg_publication_namespace n WHERE n.pnnspid = c.relnamespace), '')`
+	}
+	versions := make(map[uint32]string, len(tables))
+	var oid uint32
+	var version string
+	err := On(conn)(ctx, []any{&oid, &version}, func() error {
+		versions[oid] = version
+		return nil
+	}, `WITH unlisted AS MATERIALIZED (SELECT oid, xmin::text AS version FROM pg_catalog.pg_publication p
+			WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid))
+		SELECT c.oid, ARRAY(SELECT version FROM (SELECT oid, version || '/' AS version FROM unlisted
+			UNION ALL SELECT p.oid, concat(p.xmin, '/', r.xmin) FROM pg_catalog.pg_publication_rel r
+				JOIN pg_catalog.pg_publication p ON p.oid = r.prpubid WHERE r.prrelid = c.oid) versions ORDER BY oid)::text || `+bySchema+`
+		FROM pg_catalog.pg_class c WHERE c.oid = ANY ($1::oid[])`, tables)
+	if err != nil {
+		return nil, fmt.Errorf("look up the publications: %w", err)
+	}
+	return versions, nil
+}
