@@ -72,5 +72,6 @@ func (t Table) explainMissingColumn(err error) error {
 	if !sqlstate.Is(err, undefinedColumn) || slices.Contains(t.Extra, t.Headers) || !strings.Contains(err.Error(), `"`+t.Headers+`"`) {
 		return err
 	}
-	return fmt.Errorf("%w; events with headers need that column: ALTER TABLE %s ADD COLUMN %s jsonb", err, t.quoted(t.Name), quote(t.Headers))
+	return fmt.Errorf("%w; events with headers need that column: "+
+		"BEGIN; SET LOCAL lock_timeout = '2s'; ALTER TABLE %s ADD COLUMN %s jsonb; COMMIT", err, t.quoted(t.Name), quote(t.Headers))
 }
