@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -36,7 +37,10 @@ func (w *world) verify() {
 		}
 		running := w.launch()
 		result := w.observe(running, &prediction)
-		w.compare("relay", prediction, result)
+		undecodable := result.code == 3 && prediction.warnsAboutWAL() && strings.Contains(result.cause, "the slot cannot decode them")
+		if !undecodable {
+			w.compare("relay", prediction, result)
+		}
 		if result.works {
 			w.verifyDelivery(running)
 			w.verifyPruner(promised)
@@ -54,7 +58,7 @@ func (w *world) verify() {
 			running.Stop(w.t)
 		}
 		if prediction.ExitCode == 0 {
-			promised = w.followReadiness(result.cause)
+			promised = w.followRelay(result.cause)
 		} else {
 			promised = w.repair(prediction)
 		}
@@ -149,6 +153,12 @@ func (r *report) explains(text string) bool {
 		cause := strings.TrimPrefix(strings.TrimPrefix(f.Message, keepsPolling), unprotected)
 		return strings.Contains(text, cause[:min(len(cause), significant)])
 	})
+}
+
+// warnsAboutWAL reports the one failure that -check can only warn about. Whether rows were written
+// while the publication was missing shows only when the slot is read.
+func (r *report) warnsAboutWAL() bool {
+	return r.ExitCode == 0 && strings.Contains(r.output, "the relay will exit with code 3 at the first of them")
 }
 
 const unprotected = "the relay would stream, but is not protected against a lost or replaced slot: "
@@ -276,11 +286,17 @@ func (w *world) repair(r report) (promised bool) {
 	return promised
 }
 
-// followReadiness does what /readyz says, and reports whether that was a -setup that exited with 0.
-func (w *world) followReadiness(body string) (promised bool) {
-	fmt.Fprintln(&w.printed, "/readyz:", body)
-	w.runPrintedSQL(body + "\n")
-	return strings.Contains(body, "-setup") && w.runPrintedSetup(w.setupCommand())
+var startOnce = regexp.MustCompile(`once with:\n\t(.*)`)
+
+// followRelay does what /readyz or the relay's last error says, and reports whether that was a -setup that exited with 0.
+func (w *world) followRelay(advice string) (promised bool) {
+	fmt.Fprintln(&w.printed, "the relay's advice:", advice)
+	w.awaitIdleSlot()
+	w.runPrintedSQL(advice + "\n")
+	if options := startOnce.FindStringSubmatch(advice); options != nil {
+		w.args = append(w.args, w.words(options[1])...)
+	}
+	return strings.Contains(advice, "-setup") && w.runPrintedSetup(w.setupCommand())
 }
 
 func (w *world) setupCommand() string {
@@ -314,15 +330,30 @@ func (w *world) runPrintedSQL(out string) {
 	}
 }
 
-var disclaimer = regexp.MustCompile(`(will not be|would not be|are not) (sent|relayed)|never reach the slot|are sent only if`)
+var (
+	disclaimer = regexp.MustCompile(`(will not be|would not be|are not) (sent|relayed)|never reach the slot|are sent only if`)
+	rowCount   = regexp.MustCompile(`(\d+) existing rows|(\d+) rows of \S+ predate|"rows_before":(\d+)`)
+)
+
+// excused returns how many of the oldest events a message has said would not be sent.
+func (w *world) excused(printed string) (most int) {
+	for line := range strings.Lines(printed) {
+		if w.complete || !disclaimer.MatchString(line) {
+			continue
+		}
+		count := w.written
+		if match := rowCount.FindStringSubmatch(line); match != nil {
+			count, _ = strconv.Atoi(strings.Join(match[1:], "")) // only one group has digits
+		}
+		most = max(most, count)
+	}
+	return most
+}
 
 // verifyDelivery requires the events from before the working relay's start.
 func (w *world) verifyDelivery(running *proctest.Relay) {
-	if !w.complete && disclaimer.MatchString(w.printed.String()+running.Stderr()) {
-		return
-	}
 	var events []int
-	for n := range w.written {
+	for n := w.excused(w.printed.String() + running.Stderr()); n < w.written; n++ {
 		events = append(events, n+1)
 	}
 	wait.Until(w.t, timeout, "every event arrives", func(context.Context) error {

@@ -113,11 +113,11 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 // toleratedByStartup are the checks whose problems do not stop a relay that has its slot and another table to relay.
 var toleratedByStartup = []string{"postgresql.table", "postgresql.publication", "postgresql.progress"}
 
-// pruner returns the errors of its configuration. Others concern the proof of delivery, which a running relay may yet provide.
+// pruner returns the errors of its configuration, and those with a repair. Others concern the proof of delivery, which a running relay may yet provide.
 func (j *setupJudge) pruner(result report.Report) error {
 	var errs []error
 	for _, f := range result.Checks {
-		if f.Level == report.Error && f.Code == daemon.Config {
+		if f.Level == report.Error && (f.Code == daemon.Config || f.Repair != "") {
 			errs = appendDistinct(errs, daemon.Configuration(fmt.Errorf("the pruner: %w", f.Err)))
 		}
 	}

@@ -17,7 +17,7 @@ func (p *planner) checkNamesAreFree() error {
 	if p.offline {
 		return nil
 	}
-	return cmp.Or(p.checkRelayName(), p.checkPublicationName())
+	return cmp.Or(p.checkRelayName(), p.checkPublicationName(), p.checkSlotHasPublication())
 }
 
 // checkRelayName rejects the name of a relay that reads only other tables.
@@ -43,11 +43,6 @@ func (p *planner) checkRelayName() error {
 			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to -table.include.list, "+
 				"or remove it from the publication", name, t.Name, advice)
 		}
-	}
-	if slot := p.slot; p.streams() && slot.Slot != nil && slot.Active && p.publication == nil && !p.hasProgress() {
-		return fmt.Errorf("replication slot %q is being read by %s (pid %d), but not through publication %q; "+
-			"to take it over, set -publication.name to that reader's, and otherwise choose another -slot.name",
-			name, cmp.Or(slot.Holder, "another program"), slot.ActivePID, p.Script.Publication)
 	}
 	return nil
 }

@@ -48,6 +48,26 @@ func (p *planner) mayPublish(t *table) bool {
 	return !t.Unlogged
 }
 
+// checkSlotHasPublication rejects a slot that is older than the publication would be. PostgreSQL decodes each change with the
+// catalog of its time, so the slot would fail at the first change to any table since the publication was missing.
+func (p *planner) checkSlotHasPublication() error {
+	if !p.streams() || p.publication != nil || p.slot.State != dbstate.SlotUsable {
+		return nil
+	}
+	for _, row := range p.rows {
+		if row.AwaitsFirstStart || row.Started && !p.NoRecovery { // the relay reads the table instead
+			return nil
+		}
+	}
+	return &repair.Problem{
+		Err: fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one. "+
+			"To take the slot over, set -publication.name to the one that it was read through; if it is another program's, set -slot.name. "+
+			"If the publication was dropped, stop the relay", p.Script.Name, p.Script.Publication),
+		SQL:  []string{"SELECT pg_drop_replication_slot(" + replication.Literal(p.Script.Name) + ")"},
+		Then: "run -setup again, which says how to resend the events",
+	}
+}
+
 // planPublication comes after the progress rows: a setup that had created
 // only the publication would look like a relay that has lost its slot.
 func (p *planner) planPublication() {
@@ -62,7 +82,7 @@ func (p *planner) planPublication() {
 		return
 	case p.slot.State == dbstate.SlotUsable:
 		p.warn("slot %q exists without publication %s, so it does not hold the events written meanwhile; "+
-			"slot recovery sends them, and otherwise -verify finds them", p.Script.Name, name)
+			"slot recovery sends them", p.Script.Name, name)
 	}
 	wanted := ddl.Publication{Updates: p.PublishUpdates}
 	for _, t := range p.wanted {
