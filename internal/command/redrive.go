@@ -110,7 +110,7 @@ func describeRedrive(s *settings.Settings, plan *verify.Plan, rows *verify.Repla
 	if len(topics) == 0 {
 		return b.String() + "No row's event is only in the dead-letter topic, so there is nothing to resend.\n"
 	}
-	fmt.Fprintf(&b, "%d events are only in the dead-letter topic. The later events of their keys follow them.\n", plan.DeadLetters)
+	fmt.Fprintf(&b, "Events that are only in the dead-letter topic: %d. The later events of their keys follow them.\n", plan.DeadLetters)
 	if plan.Overtaken > 0 {
 		fmt.Fprintf(&b, "An earlier run left %d keys on an old event. Their later events are included.\n", plan.Overtaken)
 	}

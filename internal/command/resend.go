@@ -57,11 +57,17 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 	case err != nil:
 		return err
 	case dead.Total > 0:
-		return replication.Human.Problem("record", "%d of %d events went to the dead-letter topic %s, the last for %s; fix the cause, and run -resend %s",
-			dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason, verify.ResendDeadLetters)
+		return deadLettersError(s, result)
 	}
 	log.Info().Int("events", result.Delivered).Msg("resend complete, all events are acknowledged")
 	return nil
+}
+
+// deadLettersError does not suggest -resend dead-letters, which skips an event that its topic already has.
+func deadLettersError(s *settings.Settings, result relay.Resent) error {
+	dead := result.DeadLetters
+	return replication.Human.Problem("record", "%d of %d events went to the dead-letter topic %s, the last for %s; fix the cause, and run this command again",
+		dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason)
 }
 
 var errUnconfirmed = errors.New("nothing was sent; answer yes, or add -resend.confirm")

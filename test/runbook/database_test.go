@@ -41,8 +41,9 @@ func testDropRetiredSlot(t *testing.T, s *section) {
 }
 
 func testReleaseSlot(t *testing.T, s *section) {
-	neverTimesOut := pgserver.Config{Settings: map[string]string{"wal_sender_timeout": "1h"}}
-	o := newOperator(t, s, deployment.Config{Server: neverTimesOut})
+	o := newOperator(t, s, deployment.Config{})
+	o.Exec(`ALTER ROLE outbox_relay SET wal_sender_timeout = '1h'`)
+	o.restartRelay()
 	o.relay.Send(t, syscall.SIGSTOP)
 	standby := o.Relay().Listening(t)
 	standby.Await(t, 0, "waiting for the replication slot")

@@ -114,7 +114,7 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	o.requireVersions("dead", 1, 3, 4, 3, 4)
 
 	output = o.confirmNext(func() { o.awaitEvent(o.write("dead", 5, 0)) })
-	requireWords(o.t, output, "1 events are only in the dead-letter topic", "1 dead letters cannot be resent", "overtook", "4 delivered, 0 dead-lettered")
+	requireWords(o.t, output, "only in the dead-letter topic: 1.", "1 dead letters cannot be resent", "overtook", "4 delivered, 0 dead-lettered")
 	requireWords(o.t, o.MustShell(resendDeadLetters), "nothing to resend")
 	o.requireVersions("dead", 1, 3, 4, 3, 4, 5, 2, 3, 4, 5)
 	o.requireNoDuplicatesExcept("dead")
