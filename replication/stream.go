@@ -10,6 +10,8 @@
 //
 // One goroutine owns a Stream: it reads, and it confirms positions. The bytes that a
 // Handler is given alias the receive buffer and are valid only during the call.
+//
+// It is not meant for applications, which embed the relay with package outboxrelay.
 package replication
 
 import (

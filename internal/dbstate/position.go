@@ -27,22 +27,23 @@ type Position struct {
 	Readable      bool // the role has SELECT on the sequence
 
 	Indexed      bool
-	InvalidIndex string // left behind by an interrupted concurrent build; quoted, or ""
+	InvalidIndex string // left behind by an interrupted concurrent build, unless Indexed; quoted, or ""
 }
 
-// joinSequenceSQL adds the sequence q that column a owns. It reads the catalog by key, because outdated
-// statistics lead to plans for a join that are quadratic in the number of tables.
+// joinSequenceSQL adds the sequence q that column a owns, and its best index x. It reads the catalog by key, because
+// outdated statistics lead to plans for a join that are quadratic in the number of tables.
 const joinSequenceSQL = `LEFT JOIN LATERAL (SELECT s.* FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_sequence s ON s.seqrelid = d.objid
 	WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
-	LIMIT 1) q ON true`
+	LIMIT 1) q ON true
+	LEFT JOIN LATERAL (SELECT indexrelid, indisvalid FROM pg_catalog.pg_index
+		WHERE indrelid = a.attrelid AND indkey[0] = a.attnum AND indpred IS NULL ORDER BY indisvalid DESC LIMIT 1) x ON true`
 
 func qualifiedSQL(oid string) string {
-	return "(pg_identify_object('pg_class'::regclass, " + oid + ", 0)).identity"
+	return "(SELECT relnamespace::regnamespace || '.' || quote_ident(relname) FROM pg_catalog.pg_class WHERE oid = " + oid + ")"
 }
 
 func (p *Position) selectInto(l *selectList) {
 	const ofDefault = `FROM pg_catalog.pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum`
-	const ofIndex = `FROM pg_catalog.pg_index WHERE indrelid = a.attrelid AND indkey[0] = a.attnum AND indpred IS NULL`
 	l.add(&p.Type, "coalesce(format_type(a.atttypid, NULL), '')")
 	l.flag(&p.NotNull, "a.attnotnull")
 	l.flag(&p.Identity, "a.attidentity <> ''")
@@ -58,8 +59,8 @@ func (p *Position) selectInto(l *selectList) {
 	l.add(&p.Cache, "coalesce(q.seqcache, 0)")
 	l.add(&p.Increment, "coalesce(q.seqincrement, 0)")
 	l.flag(&p.Readable, "has_sequence_privilege(q.seqrelid, 'SELECT')")
-	l.flag(&p.Indexed, "(SELECT true "+ofIndex+" AND indisvalid LIMIT 1)")
-	l.add(&p.InvalidIndex, "coalesce((SELECT "+qualifiedSQL("indexrelid")+" "+ofIndex+" AND NOT indisvalid LIMIT 1), '')")
+	l.flag(&p.Indexed, "x.indisvalid")
+	l.add(&p.InvalidIndex, "coalesce(CASE WHEN NOT x.indisvalid THEN "+qualifiedSQL("x.indexrelid")+" END, '')")
 }
 
 // Defect is something that a position column lacks.

@@ -94,7 +94,8 @@ func Describe(ctx context.Context, conn *pgx.Conn, relations []Relation, details
 	list := t.selectList(details)
 	from, args := fromRelationsSQL, []any{OIDs(relations)}
 	if details.Position != "" {
-		from += `LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = $2 AND NOT a.attisdropped ` + joinSequenceSQL
+		from += `LEFT JOIN LATERAL (SELECT attrelid, attnum, atttypid, attnotnull, atthasdef, attidentity, attgenerated
+			FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $2 AND NOT attisdropped OFFSET 0) a ON true ` + joinSequenceSQL
 		args = append(args, details.Position)
 	}
 	found := make(map[uint32]*Table, len(relations))

@@ -185,7 +185,8 @@ func (j *judge) makes() bool { return j.Slot == nil || j.replaces() }
 // mayMakeSlot is the most dangerous rule: a slot that was lost must not be made again in
 // silence. What proves a first start is the comment on a publication that the relay made.
 func (j *judge) mayMakeSlot() error {
-	first := j.record.Limit == 0 && (j.record.FirstStart || j.Publication == nil || j.Publication.Comment == commentNoSlot)
+	first := j.record.Limit == 0 && (j.record.FirstStart || j.Publication == nil && !j.restored ||
+		j.Publication != nil && j.Publication.Comment == commentNoSlot)
 	if j.Marker == nil && j.cfg.Snapshot != WhenNeeded && (j.memory.HadSlot || !first && !j.cfg.CreateSlot) {
 		return j.sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add -slot.create. "+
 			"Otherwise the slot was dropped, or lost in a failover or restore, and events may be missing in Kafka", j.cfg.Slot)

@@ -43,6 +43,7 @@ type Facts struct {
 
 	record   progress.SlotRecord  // read only by a Session
 	scope    *dbstate.Publication // Publication with its tables
+	restored bool                 // an outbox has rows and was set up for this relay; read only by a Session
 	shards   shardFacts
 	except   exceptClause
 	failover failoverFacts

@@ -76,7 +76,7 @@ func (t *Table) unloggedMembers() error {
 
 // unsentRowsAdvice follows the report of an unpublished table.
 const unsentRowsAdvice = "Rows inserted before it is added are sent only if slot recovery covers the table; " +
-	"otherwise, -verify true afterwards prints the -resend command for them"
+	"otherwise, once it is added, -verify true prints the -resend command for them"
 
 // unfitChildren tells why the rows of an outbox's inheritance children are not streamed. A
 // publication includes only the children that existed when their parent was added.

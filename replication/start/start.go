@@ -182,6 +182,9 @@ func (s *Session) read(ctx context.Context) (*Facts, error) {
 	if err := s.readRecord(ctx, f); err != nil {
 		return nil, err
 	}
+	if err := s.readMarks(ctx, f); err != nil {
+		return nil, err
+	}
 	f.Refused, f.History = s.refused, s.history
 	if s.link != nil {
 		f.Self = s.link.PID()

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -23,7 +23,7 @@ func (r *Relay) parentLookup(ctx context.Context, info source.Info) func(uint32)
 	}
 	return func(child uint32) (oid uint32, name replication.Name, err error) {
 		err = pgsession.WithConn(ctx, r.cfg.Replication.Dial, parentLookupTimeout, func(ctx context.Context, conn *pgx.Conn) (err error) {
-			oid, name, err = outboxtable.Parent(ctx, conn, &r.cfg.Replication.Tables, child)
+			oid, name, err = dbstate.Parent(ctx, conn, r.cfg.Replication.Tables.Match, child)
 			return err
 		})
 		return oid, name, err

@@ -11,7 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -52,7 +52,8 @@ type Manager struct {
 	previous  *checkpoint.Session // of the last stream
 	warnedOff bool
 
-	stopWatching func() // nil before the first Open
+	stopWatching func()    // nil before the first Open
+	newTables    newTables // belongs to the running watcher
 }
 
 // NewManager returns a Manager. It does not connect.

@@ -27,6 +27,7 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 	if m.stopWatching != nil && m.board.read().mode == mode {
 		return
 	}
+	first := m.stopWatching == nil
 	m.Close()
 	m.board.update(func(v *view) {
 		*v = view{mode: mode, recovers: v.recovers, recovery: v.recovery, contactAt: time.Now()}
@@ -37,11 +38,15 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 	}
 	m.stopWatching = background(context.WithoutCancel(ctx), func(ctx context.Context) {
 		defer background(ctx, m.logContact)()
+		if first {
+			defer background(ctx, m.warnAboutOverlookedTables)()
+		}
 		task(ctx)
 	})
 }
 
 func (m *Manager) watchTables(ctx context.Context) {
+	m.newTables.polling()
 	defer background(ctx, m.watchUnusedSlot)()
 	// Between samples, the watcher's connection also serves to look for stalled commits.
 	var conn *pgx.Conn
@@ -101,7 +106,13 @@ func (m *Manager) watchUnusedSlot(ctx context.Context) {
 func (m *Manager) watchSlot(ctx context.Context) {
 	w := slotWatcher{cfg: m.cfg, report: m.report}
 	w.backlog.progressMeter = progressMeter{log: m.cfg.Log, board: m.board}
-	start.Watch(ctx, m.cfg.Replication, sampleInterval, w.observe)
+	start.Watch(ctx, m.cfg.Replication, sampleInterval, func(sample start.Sample) {
+		if sample.Err == nil {
+			untracked := m.newTables.check(ctx, &m.cfg.Settings, sample.Facts.Tables, m.board.read().recovers)
+			sample.Tables = errors.Join(untracked, sample.Tables)
+		}
+		w.observe(sample)
+	})
 }
 
 // slotWatcher acts on the samples of the slot.

@@ -7,8 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/internal/setup/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // longTransaction is the age at which an open transaction is logged.
@@ -26,10 +25,10 @@ func (s *pass) logPolicy() {
 		log.Warn().Msg("row-level security applies to this role; rows that a policy hides are neither counted nor deleted")
 	}
 	if s.rowTime != nil && !s.rowTime.Indexed {
-		on := fmt.Sprintf("ON %s (%s)", s.table.SQL(), replication.Quote(s.rowTime.Name))
-		remedy, message := "CREATE INDEX CONCURRENTLY "+on, "the timestamp column has no index, so every pass scans the whole table"
+		remedy := repair.CreateIndex(s.table.SQL(), s.rowTime.Name, s.table.Partitioned)
+		message := "the timestamp column has no index, so every pass scans the whole table"
 		if s.table.Partitioned {
-			remedy, message = repair.WithLockTimeout("CREATE INDEX "+on), message+"; writers of a partitioned table wait while it is indexed"
+			message += "; writers of a partitioned table wait while it is indexed"
 		}
 		log.Warn().Str("remedy", remedy).Msg(message)
 	}

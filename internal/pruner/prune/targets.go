@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/outboxtable"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -115,7 +115,7 @@ func withoutMembers(ctx context.Context, conn *pgx.Conn, targets []target) ([]ta
 			oids = append(oids, t.table.OID)
 		}
 	}
-	outboxes, err := outboxtable.Resolve(ctx, conn, oids)
+	outboxes, err := dbstate.Resolve(ctx, conn, oids)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,21 @@
+package start_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+func TestRestoredOutboxIsNoFirstStart(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	cfg := config(t, db)
+	db.Exec(t, twoRows+"; COMMENT ON TABLE outbox IS "+replication.Literal(dbstate.Mark(cfg.Slot)))
+	_, err := open(t, cfg)
+	wantProblem(t, err, replication.Human, "slot_missing", "events may be missing")
+
+	db.Exec(t, "DELETE FROM outbox") // as after a dump of only the schema
+	mustOpen(t, cfg)
+}
