@@ -1,64 +1,182 @@
 package outboxrelay_test
 
 import (
-	"os/exec"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
+const module = "github.com/outbox-relay/outbox-relay"
+
 // layers lists directories from the entry points down. A package belongs to the longest entry that contains it, and
-// may import packages of its own layer and of later ones.
+// may import packages of its own entry and of later layers.
 var layers = [][]string{
 	{"cmd"},
 	{".", "outboxtest", "internal/command"},
 	{"internal/service"},
-	{"internal/config/settings", "internal/config/debezium"},
-	{"internal/setup/check", "internal/setup/provision", "internal/delivery/verify", "internal/pruner", "internal/engine/statuspage"},
+	{"internal/config/settings"},
+	{"internal/config/debezium", "internal/pruner/prunerconfig"},
+	{"internal/setup/provision"},
+	{"internal/setup/check", "internal/delivery/verify", "internal/pruner", "internal/engine/statuspage"},
 	{"internal/engine/relay"},
 	{"internal/engine/health"},
 	{"internal/engine/source"},
 	{"internal/engine/pipeline"},
 	{"internal/engine"},
 	{"replication/polling"},
-	{"internal/delivery/checkpoint"},
-	{"internal", "replication", "router", "schema", "offsets"},
+	{"internal/delivery/checkpoint", "internal/setup/ddl"},
+	{"internal/survey", "replication/start"},
+	{"internal/progress"},
+	{"internal/cursor"},
+	{"internal/query", "internal/process", "router/registry"},
+	{"internal/config", "router/kafka"},
+	{"internal/process/daemon", "internal/delivery/receipt"},
+	{"replication", "router"},
+	{"internal/dbstate", "internal/visibility", "internal/setup/report"},
+	{"internal/repair", "internal/pgsession", "schema", "offsets"},
+	{"internal"}, // utilities
 }
 
 // layerOf returns -1 for a directory that is in no layer.
-func layerOf(dir string) int {
+func layerOf(dir string) (layer int, entry string) {
 	for {
 		layer := slices.IndexFunc(layers, func(dirs []string) bool { return slices.Contains(dirs, dir) })
-		slash := strings.LastIndex(dir, "/")
-		if layer >= 0 || slash < 0 {
-			return layer
+		if layer >= 0 || !strings.Contains(dir, "/") {
+			return layer, dir
 		}
-		dir = dir[:slash]
+		dir = path.Dir(dir)
 	}
+}
+
+// source is a Go or SQL file of the product.
+type source struct {
+	path    string
+	imports []string // directories of this module
+	sql     string   // its string literals
+	doc     string   // the package comment
+}
+
+func (s source) dir() string { return path.Dir(s.path) }
+
+func readSources(t *testing.T) (sources []source) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && name != ".":
+			top, _, _ := strings.Cut(name, "/")
+			if layer, _ := layerOf(top); layer < 0 || entry.Name() == "testdata" {
+				return fs.SkipDir
+			}
+		case path.Ext(name) == ".sql":
+			text, err := os.ReadFile(name)
+			sources = append(sources, source{path: name, sql: string(text)})
+			return err
+		case path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go"):
+			sources = append(sources, parseSource(t, name))
+		}
+		return nil
+	})
+	if err != nil || len(sources) < len(layers) {
+		t.Fatalf("found %d files: %v", len(sources), err)
+	}
+	return sources
+}
+
+func parseSource(t *testing.T, name string) source {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments|parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := source{path: name, doc: file.Doc.Text()}
+	for _, spec := range file.Imports {
+		if dir, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module); own {
+			s.imports = append(s.imports, path.Clean("."+dir))
+		}
+	}
+	for node := range ast.Preorder(file) {
+		if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING && !strings.HasPrefix(literal.Value, "`json:") {
+			s.sql += literal.Value + "\n"
+		}
+	}
+	return s
 }
 
 func TestImportsPointOneWay(t *testing.T) {
 	t.Parallel()
-	const module = "github.com/outbox-relay/outbox-relay"
-	output, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/...", "./outboxtest", "./schema/...").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dirOf := strings.NewReplacer(module+"/", "", module, ".").Replace
-	checked := 0
-	for line := range strings.Lines(string(output)) {
-		if !strings.HasPrefix(line, module) {
-			continue
-		}
-		paths := strings.Fields(line)
-		for _, imported := range paths[1:] {
-			if from, to := dirOf(paths[0]), dirOf(imported); strings.HasPrefix(imported, module) && layerOf(to) < layerOf(from) {
-				t.Errorf("%s imports %s, which is not in its layer or a later one", from, to)
+	// These files keep released names of package polling working.
+	wrappers := []string{"replication/polling/checkpoint.go", "replication/polling/renumber.go"}
+	for _, s := range readSources(t) {
+		from, fromEntry := layerOf(s.dir())
+		for _, imported := range s.imports {
+			if to, toEntry := layerOf(imported); to <= from && toEntry != fromEntry {
+				t.Errorf("%s imports %s, which is not in a later layer", s.path, imported)
+			}
+			if strings.HasPrefix(s.path, "replication/") && strings.HasPrefix(imported, "internal/delivery/") && !slices.Contains(wrappers, s.path) {
+				t.Errorf("%s imports %s, but internal/delivery builds on replication", s.path, imported)
 			}
 		}
-		checked++
 	}
-	if checked < len(layers) {
-		t.Errorf("only %d packages were checked", checked)
+}
+
+func TestSQLStaysInItsHome(t *testing.T) {
+	t.Parallel()
+	sources := readSources(t)
+	for _, rule := range []struct {
+		what    string
+		pattern string
+		homes   []string // directories or files
+	}{
+		{"queries pg_class; describe tables with dbstate", `\bpg_class\b`, []string{
+			"internal/dbstate",
+			"internal/progress",                                    // access to the progress table, and the tables that its rows name
+			"internal/cursor",                                      // changes of a sequence, in the same statement as its value
+			"internal/pruner/catalog",                              // the order of these queries is part of the proof
+			"internal/pruner/prune/setup.go", "internal/setup/ddl", // scripts that run without our programs
+		}},
+		{"queries a position's sequence; use dbstate.Position", `\b(seqcache|seqincrement)\b`, []string{
+			"internal/dbstate", "internal/cursor", "internal/setup/ddl",
+		}},
+		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|IS|WHEN)|invalidation_reason`, []string{"internal/dbstate"}},
+		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
+			"internal/pruner/catalog", "internal/setup/ddl",
+		}},
+		{"touches the progress table; add a method to progress.Store",
+			`\b(gap_lo|gap_hi|lease_until|start_position|checkpoint_at|slot_seen)\b|SET (mode|done|fresh|owner) =`, []string{
+				"internal/progress",
+				"internal/dbstate/lookalike.go", // recognizes the table by a column
+			}},
+	} {
+		pattern := regexp.MustCompile(rule.pattern)
+		for _, s := range sources {
+			if match := pattern.FindString(s.sql); match != "" && !slices.Contains(rule.homes, s.dir()) && !slices.Contains(rule.homes, s.path) {
+				t.Errorf("%s has %q, so it %s", s.path, match, rule.what)
+			}
+		}
+	}
+}
+
+func TestPublicPackagesNameTheirAudience(t *testing.T) {
+	t.Parallel()
+	forApplications := []string{".", "outboxtest", "schema", "schema/inbox", "schema/outbox"}
+	docs := map[string]string{}
+	for _, s := range readSources(t) {
+		if !strings.Contains(s.path, "internal/") && !strings.HasPrefix(s.path, "cmd/") && !slices.Contains(forApplications, s.dir()) {
+			docs[s.dir()] += strings.Join(strings.Fields(s.doc), " ")
+		}
+	}
+	for dir, doc := range docs {
+		if !strings.Contains(doc, "not meant for applications") {
+			t.Errorf("the comment of package %s does not say that it is not meant for applications", dir)
+		}
 	}
 }

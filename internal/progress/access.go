@@ -89,8 +89,7 @@ func (a Access) Check(need Need) error {
 	if a.readOnly && need == ToWrite {
 		errs = append(errs, repair.SQL(fmt.Errorf("default_transaction_read_only is on for role %s, so progress cannot be stored in %s; "+
 			"hosted services set it when the disk is full. Free the disk, or exempt the role", a.role, a.table),
-			"BEGIN READ WRITE; ALTER ROLE "+replication.Quote(a.role)+" IN DATABASE "+replication.Quote(a.database)+
-				" SET default_transaction_read_only = off; COMMIT"))
+			repair.AllowWrites(a.database, a.role)))
 	}
 	return errors.Join(errs...)
 }

@@ -29,6 +29,11 @@ func GrantSequence(privileges, sequence, role string) string {
 // BypassRLS exempts a role from row-level security.
 func BypassRLS(role string) string { return "ALTER ROLE " + quote(role) + " BYPASSRLS" }
 
+// AllowWrites exempts a role from default_transaction_read_only, which may apply to the administrator too.
+func AllowWrites(database, role string) string {
+	return "BEGIN READ WRITE; ALTER ROLE " + quote(role) + " IN DATABASE " + quote(database) + " SET default_transaction_read_only = off; COMMIT"
+}
+
 // SetLogged makes PostgreSQL write a table's rows to the WAL.
 func SetLogged(table string) string { return WithLockTimeout("ALTER TABLE " + table + " SET LOGGED") }
 

@@ -31,6 +31,7 @@ type Table struct {
 	Partition    bool
 	relation     dbstate.Relation
 	entry        dbstate.Entry
+	rowSecurity  bool         // it applies to the role
 	shard        shard.Filter // the row filter that this relay needs; zero if it is unsharded
 
 	Whole    *schema.Relation // with all columns, completed as Stream.Describe does it
@@ -129,6 +130,7 @@ func (f *Facts) readRights(ctx context.Context, conn *pgx.Conn) error {
 	for _, d := range described {
 		t := tables[d.OID]
 		t.Owned, t.Usage, t.Select, t.Identity = d.Owned, d.Usage, d.Select, d.HasIdentity
+		t.rowSecurity = d.RowSecurity
 		t.Whole = &schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Name, ReplicaIdentity: d.ReplicaIdentity}
 	}
 	f.Tables = slices.DeleteFunc(f.Tables, func(t Table) bool { return t.Whole == nil })
@@ -292,9 +294,10 @@ func (j *judge) filtered(t *Table) error {
 	return nil
 }
 
-// readable tells what keeps the role from reading the outbox tables.
+// readable tells what keeps the role from reading every row of the outbox tables.
 func (j *judge) readable() error {
 	var grants []string
+	var hidden *Table
 	for i := range j.Tables {
 		t := &j.Tables[i]
 		if t.Chosen && !t.Usage {
@@ -303,9 +306,16 @@ func (j *judge) readable() error {
 		if t.Chosen && !t.Select {
 			grants = append(grants, repair.GrantTable("SELECT", t.quoted(), j.Role.Name))
 		}
+		if t.Chosen && t.rowSecurity && hidden == nil {
+			hidden = t
+		}
 	}
-	if len(grants) == 0 {
-		return nil
+	switch {
+	case hidden != nil:
+		return configured("privilege", fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", j.Role.Name, hidden),
+			append(grants, repair.BypassRLS(j.Role.Name))...)
+	case len(grants) > 0:
+		return configuredOrSetup(repair.PreparesTable, "privilege", errors.New("this role has no permission to read the outbox table"), grants...)
 	}
-	return configuredOrSetup(repair.PreparesTable, "privilege", errors.New("this role has no permission to read the outbox table"), grants...)
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -23,10 +24,6 @@ const (
 	Interval     = 5 * time.Minute
 	queryTimeout = 10 * time.Second
 )
-
-// readableSQL checks the privileges first, so that a relay without them leaves no errors in the server's log.
-const readableSQL = `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-	WHERE n.nspname = $1 AND c.relname = $2 AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))`
 
 // Config says where the pruner's state is.
 type Config struct {
@@ -79,8 +76,9 @@ func (w *Watcher) Run(ctx context.Context) {
 
 func (w *Watcher) readLastPass(ctx context.Context, conn *pgx.Conn) (last int64, err error) {
 	err = pgsession.Tx{ReadOnly: true, Timeout: queryTimeout}.Run(ctx, conn, func(ctx context.Context) error {
-		var readable bool
-		if err := conn.QueryRow(ctx, readableSQL, w.cfg.State.Schema, w.cfg.State.Table).Scan(&readable); err != nil || !readable {
+		// The privileges come first, so that a relay without them leaves no errors in the server's log.
+		found, err := dbstate.Outboxes(ctx, conn, func(name dbstate.Name) bool { return name == w.cfg.State }, dbstate.Details{})
+		if err != nil || len(found) == 0 || !found[0].Usage || !found[0].Select {
 			return err
 		}
 		rows, err := conn.Query(ctx, fmt.Sprintf("SELECT name, extract(epoch FROM updated_at)::bigint FROM %s", w.cfg.State.SQL()))

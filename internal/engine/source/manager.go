@@ -127,6 +127,9 @@ func (m *Manager) perform(ctx context.Context, state State) (Source, error) {
 		if m.previous != nil {
 			return m.openUntracked(ctx, fmt.Errorf("progress table %s no longer has a row for %q; run outbox-relay with the same options and -setup", m.cfg.Polling.Progress, m.cfg.Polling.Name))
 		}
+		if err := polling.CheckRecovery(ctx, *m.effective.Polling); replication.ClassOf(err) == replication.Configuration {
+			return nil, fmt.Errorf("slot.recover: %w", err) // it says what the setup needs, as -check does
+		}
 		return nil, replication.Configuration.Problem("polling_setup", "slot.recover: %w",
 			&repair.Setup{Err: fmt.Errorf("progress table %s has no row for %q", m.cfg.Polling.Progress, m.cfg.Polling.Name)})
 	default:

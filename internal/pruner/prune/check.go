@@ -42,6 +42,10 @@ func Check(ctx context.Context, cfg Config) report.Report {
 	if len(r.outboxes()) > 0 {
 		found.fail(checkPrivileges, r.transact(ctx, r.checkStatePrivileges))
 	}
+	if err := r.transact(ctx, r.checkWritable); err != nil {
+		found.fail(checkPrivileges, err)
+		return found.Report
+	}
 	if err := r.collectEvidence(ctx); err != nil {
 		found.fail(checkProof, err)
 		return found.Report
@@ -110,6 +114,24 @@ func (r *round) checkDeletes(ctx context.Context, found *findings) {
 			found.append(finding)
 		}
 	}
+}
+
+// checkWritable fails, as a pass would, if the role's transactions are read-only. That may end by itself.
+func (s *session) checkWritable(ctx context.Context) error {
+	var readOnly bool
+	var role, database string
+	err := s.conn.QueryRow(ctx, `SELECT current_setting('default_transaction_read_only')::bool, current_user::text, current_database()::text`).
+		Scan(&readOnly, &role, &database)
+	switch {
+	case err != nil:
+		return fmt.Errorf("check whether transactions are read-only: %w", err)
+	case readOnly:
+		return replication.Transient.Problem("read_only", "%w", repair.SQL(
+			fmt.Errorf("default_transaction_read_only is on for role %s, so no row can be deleted; "+
+				"hosted services set it when the disk is full. Free the disk, or exempt the role", role),
+			repair.AllowWrites(database, role)))
+	}
+	return nil
 }
 
 // checkStatePrivileges covers writing, which a read-only check cannot try.

@@ -66,6 +66,8 @@ var brokenDatabases = []broken{
 		"CREATE UNLOGGED TABLE part PARTITION OF outbox DEFAULT; ALTER PUBLICATION outbox_relay ADD TABLE outbox; ALTER PUBLICATION outbox_relay SET (publish_via_partition_root = true)",
 		check: "postgresql.table", level: check.Error, code: 2, message: "part of the outbox public.outbox is unlogged", mends: true},
 	{name: "snapshot that may not read", options: func(r *rig) { r.config.Replication.Snapshot = start.Initial }, check: "postgresql.snapshot", level: check.Error, code: 2, message: "no permission to read", mends: true},
+	{name: "snapshot under row-level security", sql: "GRANT SELECT ON outbox TO ROLE; ALTER TABLE outbox ENABLE ROW LEVEL SECURITY",
+		options: func(r *rig) { r.config.Replication.Snapshot = start.Initial }, check: "postgresql.snapshot", level: check.Error, code: 2, message: "row-level security", mends: true},
 	{name: "snapshot that was not finished", sql: "SELECT pg_create_logical_replication_slot('SLOT_snapshot', 'pgoutput')", check: "postgresql.slot", level: check.Error, code: 2, message: "was not finished", repair: "-snapshot.mode initial"},
 	{name: "publication for all tables, without superuser", sql: "DROP PUBLICATION outbox_relay; ALTER TABLE outbox OWNER TO ROLE; GRANT CREATE ON DATABASE DB TO ROLE",
 		options: func(r *rig) { r.config.Replication.Autocreate = start.AllTables }, check: "postgresql.publication", level: check.Error, code: 2, message: "requires a superuser", mends: true},

@@ -92,8 +92,7 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 	if n.Mode == polling.Polls {
 		for _, t := range tables {
 			for _, hazard := range t.Hazards() {
-				advice := repair.Explain(hazard)
-				n.warn("hazard", advice.Repair, "%s: %s", t, advice.Cause)
+				n.warnAbout("hazard", fmt.Errorf("%s: %w", t, hazard))
 			}
 		}
 	}

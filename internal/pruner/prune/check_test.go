@@ -31,3 +31,19 @@ func TestCheckPredictsDeleteWithoutReplicaIdentity(t *testing.T) {
 		t.Errorf("after the repair, the check ends with %d", code)
 	}
 }
+
+func TestCheckPredictsReadOnlyTransactions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, tableDDL)
+	r.createSlot(r.slot)
+	name, role := r.role()
+	r.exec(`ALTER ROLE ` + name + ` SET default_transaction_read_only = on`)
+	checked := prune.Check(r.ctx(), r.config(role))
+	if err := r.pass(role); err == nil || checked.ExitCode != daemon.Code(err) {
+		t.Fatalf("the check ends with %d, and a pass with %d: %v", checked.ExitCode, daemon.Code(err), err)
+	}
+	for _, finding := range checked.Checks {
+		r.exec(finding.Repair)
+	}
+	r.mustPass(role)
+}
