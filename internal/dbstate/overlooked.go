@@ -64,9 +64,10 @@ var overlookedSQL = `SELECT ARRAY(SELECT t FROM unnest($1::oid[]) t
 
 // Overlooked returns a few unselected tables that the application may be writing its events to.
 //
-// A table that a publication names has a reader already. If the operator has chosen the lists, another table counts only while
-// the selected ones are unused, or if it has the name of one in another schema. So an archive beside a working outbox does not.
-func (s Selection) Overlooked(ctx context.Context, conn *pgx.Conn, defaultLists bool) ([]RankedTable, error) {
+// A table that a publication names, or that is marked for another relay, has a reader already. If the operator has chosen the lists,
+// another table counts only while the selected ones are unused, or if it has the name of one in another schema. So an archive beside
+// a working outbox does not.
+func (s Selection) Overlooked(ctx context.Context, conn *pgx.Conn, relay string, defaultLists bool) ([]RankedTable, error) {
 	likely := slices.DeleteFunc(slices.Clone(s.Others), func(t RankedTable) bool { return t.Likelihood != Likely })
 	if len(likely) == 0 || len(s.Selected) == 0 {
 		return nil, nil
@@ -76,8 +77,19 @@ func (s Selection) Overlooked(ctx context.Context, conn *pgx.Conn, defaultLists 
 	if err := conn.QueryRow(ctx, overlookedSQL, rankedOIDs(likely), rankedOIDs(s.Selected)).Scan(&unread, &used); err != nil {
 		return nil, fmt.Errorf("look for other outbox tables: %w", err)
 	}
-	return Candidates(slices.DeleteFunc(likely, func(t RankedTable) bool {
+	var suspects []Relation
+	for _, t := range likely {
 		namesake := slices.ContainsFunc(s.Selected, func(selected RankedTable) bool { return selected.Table == t.Table })
-		return !slices.Contains(unread, t.OID) || used && !defaultLists && !namesake
-	})), nil
+		if slices.Contains(unread, t.OID) && (!used || defaultLists || namesake) {
+			suspects = append(suspects, Relation{OID: t.OID})
+		}
+	}
+	described, err := Describe(ctx, conn, suspects, Details{Access: true})
+	var overlooked []RankedTable
+	for _, t := range described {
+		if t.MarkedBy() == nil || t.HasMark(relay) {
+			overlooked = append(overlooked, RankedTable{Name: t.Name, OID: t.OID, Likelihood: Likely})
+		}
+	}
+	return Candidates(overlooked), err
 }

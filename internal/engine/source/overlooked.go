@@ -20,7 +20,7 @@ func (m *Manager) warnAboutOverlookedTables(ctx context.Context) {
 		if err != nil {
 			return err
 		}
-		tables, err := selection.Overlooked(ctx, conn, false)
+		tables, err := selection.Overlooked(ctx, conn, m.cfg.Polling.Name, false)
 		for _, t := range tables {
 			m.cfg.Log.Warn().Stringer("table", t.Name).
 				Msg("a table looks like an outbox but is not relayed; if the application writes events to it, add it to table.include.list")

@@ -46,7 +46,7 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 }
 
 func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstate.Selection) error {
-	tables, err := selection.Overlooked(ctx, conn, n.DefaultTables)
+	tables, err := selection.Overlooked(ctx, conn, n.Polling.Name, n.DefaultTables)
 	for _, t := range tables {
 		if n.DefaultTables {
 			n.warn("other_table", "", "%s also looks like an outbox, but only the default %s is relayed; set -table.include.list to choose",

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
@@ -94,6 +95,7 @@ func TestLookAlikeIsNamedWithExplicitList(t *testing.T) {
 		{"INSERT INTO outbox VALUES (gen_random_uuid(), 'Order', '1', 'Created', '{}'); ANALYZE outbox", ""},
 		{"CREATE SCHEMA staging; CREATE TABLE staging.outbox (LIKE outbox)", "staging.outbox"},
 		{"CREATE PUBLICATION other_service FOR TABLE staging.outbox", ""},
+		{"DROP PUBLICATION other_service; COMMENT ON TABLE staging.outbox IS '" + dbstate.Mark("polls") + "'", ""},
 	} {
 		r.db.Exec(t, tt.sql)
 		var named string
