@@ -65,20 +65,22 @@ func (r *rig) awaitStored(t *testing.T, p *proctest.Relay) {
 
 func TestReceiptsOfThePreviousReleaseSuppressDuplicates(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode string) {
-		previous := release.Relay(t, release.Third)
-		for name, args := range map[string][]string{"plain": nil, "envelope": jsonEnvelope} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				r := newRig(t, setup{manual: true, mode: mode})
-				r.args = append(r.args, args...)
-				old := proctest.Launch(t, procs.Config{Path: previous, Args: r.args}).Streaming(t)
-				old.Await(t, 0, acquiredMessage)
-				r.crashAfterCommit(t, old, 20)
+		for _, version := range []release.Version{release.Third, release.Fourth} {
+			for name, args := range map[string][]string{"plain": nil, "envelope": jsonEnvelope} {
+				t.Run(string(version)+"/"+name, func(t *testing.T) {
+					t.Parallel()
+					previous := release.Relay(t, version)
+					r := newRig(t, setup{manual: true, mode: mode})
+					r.args = append(r.args, args...)
+					old := proctest.Launch(t, procs.Config{Path: previous, Args: r.args}).Streaming(t)
+					old.Await(t, 0, acquiredMessage)
+					r.crashAfterCommit(t, old, 20)
 
-				p := r.start(t)
-				awaitMetric(t, p, deduplicatedMetric, 20)
-				r.requireEachIDOnce(t, p)
-			})
+					p := r.start(t)
+					awaitMetric(t, p, deduplicatedMetric, 20)
+					r.requireEachIDOnce(t, p)
+				})
+			}
 		}
 	})
 }
