@@ -20,8 +20,12 @@ func exited(p *program) func(context.Context) error {
 // The relay vanishes while its snapshot waits for Kafka with more rows to come than the sockets buffer.
 func TestLeaderVanishesDuringSnapshot(t *testing.T) {
 	forEach(t, []variant{streaming}, func(tr *trial) {
+		earlier := tr.startLeader() // a first start would poll instead
+		tr.stopWriting()
 		tr.Exec(fmt.Sprintf(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
-			SELECT gen_random_uuid(), '%s', i::text, 'T', to_jsonb(repeat('x', 8000)) FROM generate_series(1, 3000) i`, tr.AggregateType("public")))
+			SELECT gen_random_uuid(), '%s', i::text, 'T', to_jsonb(repeat('x', 8000)) FROM generate_series(1, 2000) i`, tr.AggregateType("public")))
+		tr.AwaitDelivery()
+		earlier.Stop(tr.t)
 		const unreachable = string(postgres) + ":1"
 		first := tr.startRelay("-snapshot.mode", "always", "-max.queue.size", "10", "-bootstrap.servers", unreachable)
 		tr.eventually("the snapshot waits", tr.holds(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE query = '-- heartbeat')`))
