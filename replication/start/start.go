@@ -312,10 +312,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case CopyMarker:
 		return false, s.exec(ctx, "copy the snapshot's marker slot", `SELECT pg_catalog.pg_copy_logical_replication_slot($1::text::name, $2::text::name)`, MarkerName(s.cfg.Slot), s.cfg.Slot)
 	case ReadSnapshot:
-		if err = s.beginSnapshot(ctx, f); err == nil {
-			s.keepSnapshotLock()
-		}
-		return true, err
+		return true, s.beginSnapshot(ctx, f)
 	case ProveHistory:
 		err := s.prove(ctx, f)
 		return err != nil, err

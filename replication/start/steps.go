@@ -176,6 +176,7 @@ func (s *Session) beginSnapshot(ctx context.Context, f *Facts) error {
 	if err := replication.BeginReading(ctx, s.sql, s.exported); err != nil {
 		return err
 	}
+	s.keepSnapshotLock()
 	if s.exported != "" {
 		stalled := func(reason error) { s.report.StandbyBehind(s.cfg.Slot, reason.Error()) }
 		if err := visibility.AwaitExported(ctx, s.sql, stalled); err != nil {
