@@ -42,6 +42,9 @@ func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 	if p.has(func(k *kind) bool { return k.needsUUID }) {
 		d.layout, d.numericIDs = identityTable, false
 	}
+	if p.has(func(k *kind) bool { return k.tenants }) {
+		d.tenants, d.recover = max(d.tenants, 1), true
+	}
 	if d.recover = d.recover || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
 		p.options = append(p.options, "-slot.recover")
 	}

@@ -71,12 +71,7 @@ func switchOver(ctx context.Context, r *round, f fault) (err error) {
 	s := r.stand.postgres
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), historyTimeout)
 	defer cancel()
-	standby, err := r.copyServer(ctx, pgserver.Config{Files: map[string][]byte{standbySignal: nil}, Settings: map[string]string{
-		"primary_conninfo":             fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", s.Port()),
-		"wal_retrieve_retry_interval":  "100ms",
-		"hot_standby_feedback":         "on", // keeps what its slot needs of the catalog
-		"wal_receiver_status_interval": "1s",
-	}})
+	standby, err := r.copyServer(ctx, standbyConfig(fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", s.Port())))
 	if err != nil {
 		return err
 	}
@@ -103,6 +98,15 @@ func switchOver(ctx context.Context, r *round, f fault) (err error) {
 }
 
 const standbySignal = "standby.signal"
+
+func standbyConfig(primary string) pgserver.Config {
+	return pgserver.Config{Files: map[string][]byte{standbySignal: nil}, Settings: map[string]string{
+		"primary_conninfo":             primary,
+		"wal_retrieve_retry_interval":  "100ms",
+		"hot_standby_feedback":         "on", // keeps what its slot needs of the catalog
+		"wal_receiver_status_interval": "1s",
+	}}
+}
 
 // follow waits until a standby has replayed all that another server has now.
 func follow(ctx context.Context, standby, s *pgserver.Server) error {

@@ -18,6 +18,8 @@ type kind struct {
 	stops  bool // nothing flows meanwhile: a long one must turn the relay red
 	alone  bool // not combined with actions: it is slow, or handles the relays as if there were only one
 
+	synchronous bool // the writers' commits must wait for the WAL
+
 	action    bool     // done by an administrator or an application; the round has a deployment
 	halts     bool     // the relays may stop and ask for an operator
 	reorders  bool     // positions no longer follow the commit order, so polling does not keep it
@@ -25,20 +27,22 @@ type kind struct {
 	losesSlot bool     // needs -slot.recover
 	hidesRows bool     // the stream silently omits rows while it carries later ones
 	needsUUID bool     // without a uuid primary key, the relay cannot tell it from a table that was emptied and filled again
+	tenants   bool     // needs a second tenant, a progress row for each, and a table list that matches a new one
 	layouts   []layout // the tables that it applies to; nil means all
 
 	do func(ctx context.Context, r *round, f fault) error
 }
 
 func allKinds() []*kind {
-	actions := slices.Concat(sequenceKinds(), schemaKinds(), settingsKinds(), slotKinds(), bypassKinds())
+	actions := slices.Concat(sequenceKinds(), schemaKinds(), settingsKinds(), slotKinds(), bypassKinds(), tenantKinds())
 	for _, k := range actions {
 		k.action = true
 		if slices.Equal(k.uses, table) { // its statements cannot be repeated after a crash
 			k.uses = slices.Concat(table, database)
 		}
 	}
-	return slices.Concat(linkKinds(), postgresKinds(), brokerKinds(), relayKinds(), catalogKinds(), historyKinds(), actions)
+	return slices.Concat(linkKinds(), postgresKinds(), brokerKinds(), relayKinds(), handoverKinds(), catalogKinds(), historyKinds(),
+		synchronousKinds(), actions)
 }
 
 // where returns the kinds that meet a condition.

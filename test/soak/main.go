@@ -29,7 +29,9 @@ import (
 )
 
 // ciSeeds are a short run with a wide range of faults. TestCISeeds says which they must draw.
-var ciSeeds = []uint64{22, 31, 37, 40, 49, 57, 73, 119, 133, 350, 551, 888, 2307, 6016, 6481}
+var ciSeeds = []uint64{
+	777, 2335, 2433, 6106, 8687, 10690, 11058, 11529, 13301, 15646, 24301, 27823, 30801, 36107, 37186, 68281, 99278, 122255, 135855,
+}
 
 func main() {
 	c := config{transactions: oddSeeds}

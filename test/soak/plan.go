@@ -119,6 +119,7 @@ func (p *plan) addFault(r *rand.Rand, kinds []*kind) {
 		}
 	}
 	p.faults = append(p.faults, f)
+	p.async = p.async && !f.kind.synchronous
 }
 
 // drawLong makes a round of one fault that stops the flow for longer than readiness may take.

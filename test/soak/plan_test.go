@@ -66,12 +66,13 @@ func TestCISeeds(t *testing.T) {
 		"columns-changed", "table-swapped", "partitions-rotated", "role-settings", "slot-invalidated",
 		"relay-overtaken", "pg-restart-immediate", "kafka-lost-answers", "leader-moves",
 		"slot-advanced-while-down", "slot-replaced-by-advanced-copy", "schema-unpublished-while-down", "publication-dropped",
+		"synchronous-standby-absent", "synchronous-failover", "leader-without-kafka", "standby-without-kafka", "tenant-locked",
 	} {
 		if !slices.Contains(drawn, name) {
 			t.Errorf("no seed draws %s", name)
 		}
 	}
-	for _, name := range []string{"mode-switched", "slot-dropped", "slot-recreated", "relay-kill", "table-unpublished"} {
+	for _, name := range []string{"mode-switched", "slot-dropped", "slot-recreated", "relay-kill", "table-unpublished", "tenant-dropped"} {
 		if !slices.Contains(transactional, name) {
 			t.Errorf("no odd seed draws %s", name)
 		}

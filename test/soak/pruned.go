@@ -37,17 +37,15 @@ func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed)
 	return nil
 }
 
-// remainingIDs returns the ids in the outbox tables, and in the predecessor of public.outbox after a swap.
+// remainingIDs returns the ids in the outbox tables, including an added one, and in the predecessor of public.outbox after a swap.
 func (r *round) remainingIDs(ctx context.Context) (ids map[string]bool, err error) {
 	err = r.withConn(ctx, func(conn *pgx.Conn) (err error) {
-		var swapped bool
-		if err := conn.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, retired).Scan(&swapped); err != nil {
+		var optional []string
+		const existing = `SELECT array(SELECT name FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL)`
+		if err := conn.QueryRow(ctx, existing, []string{retired, guestTable}).Scan(&optional); err != nil {
 			return err
 		}
-		tables := r.plan.deployment.tables()
-		if swapped {
-			tables = append(tables, retired)
-		}
+		tables := append(r.plan.deployment.tables(), optional...)
 		const columns = `SELECT id::text, aggregatetype::text FROM `
 		ids, err = r.queryEventIDs(ctx, conn, columns+strings.Join(tables, ` UNION ALL `+columns))
 		return err

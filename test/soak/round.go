@@ -174,9 +174,9 @@ func (r *round) launch(more ...string) (*procs.Proc, error) {
 	if r.createsSlot.Load() {
 		args = append(args, "-slot.create")
 	}
-	if d := r.plan.deployment; d != nil {
+	if r.plan.deployment != nil {
 		args = append(args, r.recordOptions()...)
-		tables := d.tableList()
+		tables := r.plan.includeList()
 		if r.listsRetired.Load() {
 			tables += ",public." + retired
 		}
@@ -268,6 +268,9 @@ func (r *round) topics() (topics []string) {
 	if d := r.plan.deployment; d != nil {
 		for tenant := range d.tenants {
 			topics = append(topics, load.Topic(r.tenantType(tenant)))
+		}
+		if r.plan.has(func(k *kind) bool { return k.tenants }) {
+			topics = append(topics, load.Topic(r.tenantType(guest)))
 		}
 		if d.deadLetters {
 			topics = append(topics, r.deadLetterTopic())

@@ -59,7 +59,7 @@ func (r *round) whenDrained(ctx context.Context, statements ...string) error {
 				return err
 			}
 			if len(r.plan.faults) > 1 {
-				if err := r.awaitRecorded(ctx); err != nil {
+				if err := r.awaitRecorded(ctx, "outbox"); err != nil {
 					return err
 				}
 			}
@@ -70,16 +70,16 @@ func (r *round) whenDrained(ctx context.Context, statements ...string) error {
 	})
 }
 
-// awaitRecorded waits until the progress row covers every row of the outbox. Before that, another fault can make
+// awaitRecorded waits until the progress row covers every row of an outbox. Before that, another fault can make
 // a relay read those rows again, and removing them midway would leave keys on old events.
-func (r *round) awaitRecorded(ctx context.Context) error {
+func (r *round) awaitRecorded(ctx context.Context, outbox string) error {
 	return r.withConn(ctx, func(conn *pgx.Conn) error {
 		if exists, err := hasProgressTable(ctx, conn); !exists {
 			return err
 		}
 		var pending int
-		err := conn.QueryRow(ctx, `SELECT count(*) FROM outbox, outbox_relay p
-			WHERE p.outbox = 'outbox'::regclass AND (mode = 'polling' OR checkpoint_at IS NOT NULL)
+		err := conn.QueryRow(ctx, `SELECT count(*) FROM `+outbox+`, outbox_relay p
+			WHERE p.outbox = '`+outbox+`'::regclass AND (mode = 'polling' OR checkpoint_at IS NOT NULL)
 				AND (position > done OR EXISTS (SELECT FROM unnest(gap_lo, gap_hi) gap(lo, hi) WHERE position BETWEEN lo AND hi))`).Scan(&pending)
 		if err == nil && pending > 0 {
 			err = fmt.Errorf("%d events are not recorded as delivered", pending)

@@ -125,7 +125,7 @@ func (s *stand) startKafka(ctx context.Context) (err error) {
 	for i, addr := range s.kafka.ListenerAddrs("PROXIED") {
 		s.toBrokers[i].Forward(addr)
 	}
-	for n := range mostTypes + mostTenants {
+	for n := range mostTypes + guest + 1 {
 		if err := s.kafka.CreateTopic(ctx, load.Topic(commonType(n)), partitions, replicas, nil); err != nil {
 			return err
 		}

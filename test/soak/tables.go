@@ -71,16 +71,22 @@ func (d *deployment) tableList() string { return strings.Join(d.tables(), ",") }
 
 // createTables returns the statements of one transaction that creates the ledger and the outbox tables.
 func (d *deployment) createTables() []string {
+	statements := []string{createLedger}
+	for _, schema := range d.schemas() {
+		statements = append(statements, d.createOutbox(schema)...)
+	}
+	return append(statements, `RESET search_path`)
+}
+
+func (d *deployment) createOutbox(schema string) []string {
 	id := uuidColumn
 	if d.numericIDs {
 		id = numericColumn
 	}
-	statements := []string{createLedger}
-	for _, schema := range d.schemas() {
-		statements = append(statements, `CREATE SCHEMA IF NOT EXISTS `+schema, `SET LOCAL search_path = `+schema, `CREATE SEQUENCE event_ids`,
-			fmt.Sprintf(createTable[d.layout], id), `CREATE INDEX ON outbox (position)`, createLedgerTrigger)
+	return []string{
+		`CREATE SCHEMA IF NOT EXISTS ` + schema, `SET LOCAL search_path = ` + schema, `CREATE SEQUENCE event_ids`,
+		fmt.Sprintf(createTable[d.layout], id), `CREATE INDEX ON outbox (position)`, createLedgerTrigger,
 	}
-	return append(statements, `RESET search_path`)
 }
 
 func (d *deployment) createPublication() string {

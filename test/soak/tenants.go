@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/load"
+)
+
+// tenantKinds add, drop and lock one tenant while the others are written.
+func tenantKinds() []*kind {
+	uses := slices.Concat(table, catalog, database)
+	return []*kind{
+		{name: "tenant-added", uses: uses, weight: 4, tenants: true, do: addTenant},
+		{name: "tenant-dropped", uses: uses, weight: 4, tenants: true, do: dropTenant},
+		// The checks of the slot's actions read every table, and would wait for the lock.
+		{name: "tenant-locked", uses: slices.Concat(uses, slot), weight: 4, tenants: true, do: lockTenant},
+	}
+}
+
+// guest is the tenant that a round adds. The pruner does not know it.
+const guest = mostTenants
+
+var guestTable = tenantSchema(guest) + ".outbox"
+
+// includeList is the relays' -table.include.list, which matches the guest before it exists.
+func (p *plan) includeList() string {
+	list := p.deployment.tableList()
+	if p.has(func(k *kind) bool { return k.tenants }) {
+		list = strings.Replace(list, "public.", "(public|"+tenantSchema(guest)+`)\.`, 1)
+	}
+	return list
+}
+
+// addTenant creates a tenant whose application writes before, during and after its setup.
+func addTenant(ctx context.Context, r *round, f fault) error {
+	if err := r.transaction(ctx, r.plan.deployment.createOutbox(tenantSchema(guest))...); err != nil {
+		return err
+	}
+	writing, stop := context.WithCancel(ctx)
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		r.writeTenant(writing, guest)
+	}()
+	defer func() {
+		stop()
+		<-written
+	}()
+	pause(ctx, f.lasts/2)
+	if err := r.setUp(ctx); err != nil {
+		return err
+	}
+	r.note("%s is set up", guestTable)
+	pause(ctx, f.lasts)
+	return nil
+}
+
+// setUp runs -setup past the links. It is retried, because it gives up on a lock.
+func (r *round) setUp(ctx context.Context) error {
+	admin := r.stand.postgres.DSN(r.name)
+	return r.withConn(ctx, func(*pgx.Conn) error {
+		setup, err := r.launch("-setup", "-setup.url", admin, "-database.url", strings.Replace(admin, "postgres@", relayRole+"@", 1))
+		if err != nil {
+			return err
+		}
+		code, err := setup.Wait(ctx)
+		if err == nil && code != 0 {
+			err = fmt.Errorf("-setup exited with code %d:\n%s", code, setup.Tail(20))
+		}
+		return errors.Join(err, setup.Close())
+	})
+}
+
+// dropTenant waits for the tenant's events, which would otherwise be dropped with it.
+func dropTenant(ctx context.Context, r *round, f fault) error {
+	if err := addTenant(ctx, r, f); err != nil {
+		return err
+	}
+	r.mustArrive(ctx, r.committed(ctx))
+	if len(r.plan.faults) > 1 {
+		if err := r.awaitRecorded(ctx, guestTable); err != nil {
+			return err
+		}
+	}
+	return r.transaction(ctx, `DROP SCHEMA `+tenantSchema(guest)+` CASCADE`)
+}
+
+// lockTenant holds the strongest lock on one table until the other tenants' later events have arrived.
+func lockTenant(ctx context.Context, r *round, f fault) error {
+	conn, err := pgx.Connect(ctx, r.stand.postgres.DSN(r.name))
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx) //nolint:errcheck // this ends the lock in any case
+	if _, err := conn.Exec(ctx, `BEGIN; LOCK `+tenantSchema(0)+`.outbox`); err != nil {
+		return err
+	}
+	pause(ctx, f.lasts)
+	locked := load.Topic(r.tenantType(0))
+	r.mustArrive(ctx, slices.DeleteFunc(r.committed(ctx), func(row judge.Committed) bool { return row.Topic == locked }))
+	return nil
+}
