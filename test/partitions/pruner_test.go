@@ -34,7 +34,7 @@ func TestPrunerVanishesDuringPass(t *testing.T) {
 		tr.startLeader()
 		h := tr.newHost()
 		var first *program
-		tr.cutAfter(postgres, h.addr, "DELETE ", func() { first = tr.startPruner(h, "-interval", "1s") })
+		tr.cutAfter(h.addr, postgres, "(DELETE FROM", func() { first = tr.startPruner(h, "-interval", "1s") })
 		awaitFault := tr.throughout(longFault-notReadyBound, longFault, notReady(first))
 		tr.awaitWrites()
 		oldest := deployment.Query[string](tr.Deployment, `SELECT max(position)::text FROM outbox`)
