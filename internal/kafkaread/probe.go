@@ -11,6 +11,9 @@ import (
 	"github.com/IBM/sarama"
 )
 
+// ErrSomeUnreachable is wrapped by ProbeBrokers if at least one broker has responded.
+var ErrSomeUnreachable = errors.New("part of the cluster is unreachable")
+
 // ProbeBrokers returns nil if every broker that the cluster lists accepts a new, authenticated
 // connection within the timeout. It leaves the Reader's own connections alone, and is safe for
 // concurrent use.
@@ -22,7 +25,10 @@ func (r *Reader) ProbeBrokers(ctx context.Context, timeout time.Duration) error 
 		return err
 	}
 	brokers = slices.DeleteFunc(brokers, func(addr string) bool { return addr == source })
-	return r.visitAll(ctx, brokers, func(string, *sarama.Broker) error { return nil })
+	if err := r.visitAll(ctx, brokers, func(string, *sarama.Broker) error { return nil }); err != nil {
+		return fmt.Errorf("%w: %w", ErrSomeUnreachable, err)
+	}
+	return nil
 }
 
 // listBrokers returns the bootstrap server that responds first, and the brokers that it lists.

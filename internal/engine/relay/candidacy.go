@@ -2,15 +2,20 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
 )
 
 const (
 	// deferralTime is how long a standby without Kafka leaves a free slot or lease to other relays. After
-	// that it leads as a lone relay would: it keeps an idle slot moving, and can deliver to some brokers.
+	// that it leads as a lone relay would, which keeps an idle slot moving.
 	deferralTime = 10 * time.Second
+	// partialDeferralTime applies if some brokers respond. The missing one has probably failed together with the leader.
+	partialDeferralTime = probeTimeout
 	// reprobeInterval limits the connections of a standby that is deferring.
 	reprobeInterval = time.Second
 )
@@ -24,7 +29,7 @@ type candidacy struct {
 	standby      bool
 	led          bool      // the latest session was this relay's
 	waitingSince time.Time // for another holder, in the current attempt
-	deferredAt   time.Time // zero unless the slot or lease is being left to others
+	deferUntil   time.Time // zero unless the slot or lease is being left to others
 	probedAt     time.Time
 }
 
@@ -35,12 +40,12 @@ func (c *candidacy) waiting(now time.Time) {
 		c.waitingSince = now
 	}
 	c.standby = c.standby || !c.led || now.Sub(c.waitingSince) >= standbySettleTime
-	c.deferredAt = time.Time{}
+	c.deferUntil = time.Time{}
 }
 
 // attemptEnded records whether an attempt to open a source has made this relay the leader.
 func (c *candidacy) attemptEnded(leads bool) {
-	c.waitingSince, c.deferredAt = time.Time{}, time.Time{}
+	c.waitingSince, c.deferUntil = time.Time{}, time.Time{}
 	if leads {
 		c.standby, c.led = false, true
 	}
@@ -51,9 +56,9 @@ func (c *candidacy) handedOver() { c.standby = true }
 
 // mayLead probes Kafka afresh, because the standby's periodic check may predate the fault.
 func (c *candidacy) mayLead(ctx context.Context) bool {
-	deferring := !c.deferredAt.IsZero()
+	deferring := !c.deferUntil.IsZero()
 	switch {
-	case !c.standby, deferring && time.Since(c.deferredAt) >= deferralTime:
+	case !c.standby, deferring && !time.Now().Before(c.deferUntil):
 		return true
 	case deferring && time.Since(c.probedAt) < reprobeInterval:
 		return false
@@ -61,8 +66,12 @@ func (c *candidacy) mayLead(ctx context.Context) bool {
 	c.probedAt = time.Now()
 	err := c.probe(ctx)
 	if err != nil && !deferring && ctx.Err() == nil {
-		c.deferredAt = c.probedAt
-		c.log.Warn().Err(err).Stringer("for", deferralTime).Msg("standby cannot reach all Kafka brokers, so it lets other relays take over first")
+		deferral := deferralTime
+		if errors.Is(err, kafkaread.ErrSomeUnreachable) {
+			deferral = partialDeferralTime
+		}
+		c.deferUntil = c.probedAt.Add(deferral)
+		c.log.Warn().Err(err).Stringer("for", deferral).Msg("standby cannot reach all Kafka brokers, so it lets other relays take over first")
 	}
 	return err == nil
 }

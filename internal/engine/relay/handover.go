@@ -102,7 +102,8 @@ func (h *handover) step(ctx context.Context) {
 
 // couldTakeOver reports whether this relay is a standby whose session would open. Polling skips a table that has a problem.
 func couldTakeOver(status health.Status) bool {
-	return status.State == health.PhaseWaitingForSlot && (status.Catalog.Tables == "" || status.Mode == polling.Polls)
+	return status.State == health.PhaseWaitingForSlot && status.Unreachable == "" &&
+		(status.Catalog.Tables == "" || status.Mode == polling.Polls)
 }
 
 // cannotSend reports whether this relay leads and its events do not reach Kafka.
