@@ -84,7 +84,7 @@ func (s *Stream) probe(ctx context.Context, silent time.Duration) (explained boo
 	}
 	explained = s.contact.paused || string(busy) == "t"
 	if explained && s.lease.stale(began) {
-		s.lease.probed(began)
+		s.lease.probed(began, s.feedback.acknowledged())
 	}
 	return explained
 }

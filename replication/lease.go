@@ -38,6 +38,7 @@ type lease struct {
 const (
 	messageShare = 45
 	probeShare   = 60
+	ackShare     = 90 // bounds a probe's lease, from the last update that TCP has acknowledged
 	staleShare   = 20 // without a newer proof, a probe is due
 	updateShare  = 10 // between status updates
 )
@@ -99,15 +100,20 @@ func (l *lease) stale(now time.Time) bool { return now.Sub(l.provenAt) >= l.shar
 
 // probed counts a successful probe that began at the given time. After a long interruption, the
 // updates may still be in TCP's retransmission backoff, and the walsender about to time out. Only
-// its survival for a whole timeout rules that out.
-func (l *lease) probed(at time.Time) {
+// its survival for a whole timeout rules that out. The replication connection can also fail alone,
+// so the probe counts for less if the last acknowledged update is old.
+func (l *lease) probed(at, acknowledged time.Time) {
 	if l.interrupted && at.After(l.until) {
 		l.trustedFrom = at.Add(l.timeout)
 	}
 	l.interrupted = false
-	if !at.Before(l.trustedFrom) {
-		l.renew(at, probeShare)
+	if at.Before(l.trustedFrom) {
+		return
 	}
+	if latest := acknowledged.Add(l.share(ackShare - probeShare)); latest.Before(at) {
+		at = latest
+	}
+	l.renew(at, probeShare)
 }
 
 func (l *lease) revoke() { l.revoked, l.until = true, time.Time{} }

@@ -31,22 +31,23 @@ func TestLeaseProofs(t *testing.T) {
 			l.keepalive(stamp(9), false)
 		}, 13.5},
 		{"a request cuts a probe's lease short", func(l *lease) {
-			l.probed(at(5))
+			l.probed(at(5), at(5))
 			l.keepalive(stamp(5), true)
 		}, 9.5},
+		{"a probe while the updates are not acknowledged", func(l *lease) { l.probed(at(8), at(1)) }, 10},
 		{"a probe after a short interruption", func(l *lease) {
 			l.interrupted = true
-			l.probed(at(5))
+			l.probed(at(5), at(5))
 		}, 11},
 		{"probes after a long one", func(l *lease) {
 			l.interrupted = true
-			l.probed(at(8))
-			l.probed(at(17))
+			l.probed(at(8), at(8))
+			l.probed(at(17), at(17))
 		}, 6},
 		{"until the walsender has survived a timeout", func(l *lease) {
 			l.interrupted = true
-			l.probed(at(8))
-			l.probed(at(18))
+			l.probed(at(8), at(8))
+			l.probed(at(18), at(18))
 		}, 24},
 	}
 	for _, test := range tests {

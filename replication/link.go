@@ -79,7 +79,7 @@ func (l *Link) Start(ctx context.Context, from pglogrepl.LSN) error {
 		return fmt.Errorf("start replication on slot %q: %w", l.cfg.Slot, err)
 	}
 	l.lease = newLease(l.walsender.timeout, l.walsender.server.clock)
-	l.feedback = startFeedback(l.conn.Conn(), l.statusInterval())
+	l.feedback = startFeedback(l.conn.Conn(), l.wire.delivered, l.statusInterval())
 	return nil
 }
 

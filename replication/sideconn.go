@@ -17,8 +17,8 @@ import (
 // in the background.
 
 const (
-	// minQueryTimeout bounds a query, unless half of Config.Silence is longer.
-	minQueryTimeout = 2 * time.Second
+	// queryTimeout is shorter than what is left of the lease, which only the reader can renew.
+	queryTimeout = 3 * time.Second
 	// redialWait is how long a query waits for the first attempt to replace the connection.
 	redialWait = 2 * time.Second
 	// redialInterval separates further attempts.
@@ -96,9 +96,12 @@ func (s *Stream) dialBriefly(ctx context.Context) error {
 	return s.redial.err
 }
 
+// closeSQL does not wait, because closing a connection that has timed out takes seconds.
 func (s *Stream) closeSQL() {
-	CloseSQL(s.sql) //nolint:errcheck // nothing depends on it
-	s.sql = nil
+	if conn := s.sql; conn != nil {
+		s.sql = nil
+		s.closing.Go(func() { CloseSQL(conn) }) //nolint:errcheck // nothing depends on it
+	}
 }
 
 // releaseSQL closes the connection, and ends an attempt to replace it.
@@ -108,6 +111,7 @@ func (s *Stream) releaseSQL() {
 		s.finishDial(<-s.redial.result) //nolint:errcheck // it was canceled
 	}
 	s.closeSQL()
+	s.closing.Wait()
 }
 
 // queryRow returns the only row of a query as text, and when the query began. If the connection
@@ -132,7 +136,7 @@ func (s *Stream) queryRow(ctx context.Context, sql string) (row [][]byte, began 
 }
 
 func (s *Stream) execute(ctx context.Context, sql string) ([][]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(minQueryTimeout, s.cfg.Silence/2))
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	conn := s.sql.PgConn()
 	if !pgsession.Frequent(conn, sql) {

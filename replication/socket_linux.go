@@ -156,6 +156,16 @@ func (s *socket) receive(epoll uintptr) bool {
 // has to say is short.
 func (s *socket) Write(p []byte) (int, error) { return s.data.Write(p) }
 
+// unacknowledged returns the bytes in the kernel's send queue, or 0 if that is unknown.
+func (s *socket) unacknowledged() (queued int) {
+	s.wait.Control(func(uintptr) { //nolint:errcheck // a closed connection fails at the next write
+		if n, err := unix.IoctlGetInt(s.fd, unix.SIOCOUTQ); err == nil {
+			queued = n
+		}
+	})
+	return queued
+}
+
 // Close implements net.Conn.
 func (s *socket) Close() error { return errors.Join(s.watch.Close(), s.data.Close(), s.timer.Close()) }
 

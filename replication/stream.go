@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -59,6 +60,7 @@ type Stream struct {
 
 	sql        *pgx.Conn // nil after it was lost
 	sameServer *pgx.Conn // the last one that was found to reach the stream's server
+	closing    sync.WaitGroup
 	redial     redial
 	server     serverState
 	contact    contact

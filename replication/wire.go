@@ -116,6 +116,13 @@ func (w *wire) sleep(pause time.Duration) {
 	<-time.After(pause)
 }
 
+// delivered reports false if the peer's TCP is known not to have acknowledged some bytes yet.
+// Any goroutine may ask.
+func (w *wire) delivered() bool {
+	s, ok := w.Conn.(interface{ unacknowledged() int })
+	return !ok || w.RemoteAddr().Network() != "tcp" || s.unacknowledged() == 0
+}
+
 // loopbackBuffer is the receive buffer of a connection within the host, where nothing
 // is under way that needs a big one. The kernel doubles it. With half of it, rows of
 // 3 kB were slower; with twice as much, the smallest ones.
