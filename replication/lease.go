@@ -53,9 +53,9 @@ func newLease(timeout time.Duration, clock serverClock) lease {
 	return l
 }
 
-func (l *lease) share(percent time.Duration) time.Duration { return l.timeout * percent / 100 }
+func (l *lease) share(percent int) time.Duration { return l.timeout * time.Duration(percent) / 100 }
 
-func (l *lease) renew(at time.Time, percent time.Duration) {
+func (l *lease) renew(at time.Time, percent int) {
 	if at.After(l.provenAt) {
 		l.provenAt = at
 	}
