@@ -14,7 +14,7 @@ keep() {
 	if [ -f "$unit" ]; then
 		# The administrator's copy of the unit has its own command line, which an earlier package may have overridden.
 		# A copy that names outbox.conf was made after that, and relies on the drop-in.
-		grep -q "^ExecStart=.*$config/outbox\.conf" "$unit" || rm -f "$dropin"
+		grep -q "^[^#;]*$config/outbox\.conf" "$unit" || rm -f "$dropin"
 	elif [ -e "$root$config/$program.conf" ] && [ ! -e "$dropin" ]; then
 		mkdir -p "$unit.d"
 		printf '%s\n' '[Service]' 'ExecStart=' "ExecStart=/usr/bin/$program -config $config/$program.conf$arguments" "$@" >"$dropin"

@@ -203,3 +203,19 @@ func TestReleasedUnits(t *testing.T) {
 		}
 	}
 }
+
+// A unit that was copied from release 4 names outbox.conf, and reads the old file only through that package's drop-in.
+func TestPackageKeepsTheDropInOfAUnitCopiedLater(t *testing.T) {
+	t.Parallel()
+	fourth := release.Source(t, release.Fourth)
+	for _, separator := range []string{" ", " \\\n  "} {
+		h := newHost(t, map[string]string{"outbox-relay.conf": relayConf})
+		h.install(t, fourth)
+		unit := readFile(t, filepath.Join(fourth, "deploy/systemd", relayUnit))
+		h.write(t, localUnitDir+relayUnit, strings.Replace(unit, "/usr/bin/outbox-relay ", "/usr/bin/outbox-relay"+separator, 1))
+		h.install(t, currentSource)
+		if got := h.settings(t, currentSource, relayUnit)["ExecStart"]; !strings.HasSuffix(got[0], "/outbox-relay.conf") {
+			t.Errorf("with the separator %q, the unit runs %q", separator, got)
+		}
+	}
+}
