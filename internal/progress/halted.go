@@ -42,7 +42,7 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 			continue
 		}
 		// One transaction per table bounds the locks.
-		err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error {
+		err := query.OnTable(ctx, conn, func(ctx context.Context) error {
 			t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
 			if err != nil {
 				return err

@@ -39,8 +39,14 @@ func UnlessLocked(ctx context.Context, conn *pgx.Conn, read func() error) (locke
 	return locked, err
 }
 
-// LimitLockWaits makes the rest of an open transaction wait for locks as briefly as OnTable does.
-func LimitLockWaits(ctx context.Context, conn *pgx.Conn) error {
-	_, err := conn.Exec(ctx, tableLockSQL)
+// Briefly makes lock, which runs in an open transaction, wait no longer than OnTable does. Later statements wait without a limit.
+func Briefly(ctx context.Context, conn *pgx.Conn, lock func() error) error {
+	if _, err := conn.Exec(ctx, tableLockSQL); err != nil {
+		return err
+	}
+	if err := lock(); err != nil {
+		return Classify(err)
+	}
+	_, err := conn.Exec(ctx, "SET LOCAL lock_timeout = 0")
 	return err
 }

@@ -17,7 +17,7 @@ type Result struct {
 	// Problems explains the tables that are not ready, and the progress rows of tables that the
 	// options no longer select. It is nil if there are none.
 	Problems error
-	// Dropped explains the progress rows of tables that no longer exist.
+	// Dropped explains the progress rows of tables that no longer exist. They keep nothing from working.
 	Dropped error
 }
 
@@ -71,19 +71,11 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 	return survey, nil
 }
 
-// Err returns everything that an operator should fix, or nil.
-func (s *Result) Err() error {
-	if s.Dropped == nil {
-		return s.Problems
-	}
-	return errors.Join(s.Problems, s.Dropped)
-}
-
 // AllReady returns the outbox tables, or everything that is wrong with any of them, with the remedies.
 func AllReady(ctx context.Context, conn *pgx.Conn, c *progress.Config) ([]*Table, error) {
 	survey, err := Outboxes(ctx, conn, c)
 	if err == nil {
-		err = survey.Err()
+		err = survey.Problems
 	}
 	if err != nil {
 		return nil, err

@@ -87,14 +87,14 @@ func (s *Source) standBy(ctx context.Context) error {
 	}
 }
 
-// blocker names the backends that keep a free lease from being acquired.
+// blocker names the backends that lock the progress rows, and logs them.
 func (s *Source) blocker(ctx context.Context) string {
 	blockers := s.store.Blockers(ctx, s.conn)
 	if len(blockers) == 0 {
 		return ""
 	}
 	if s.blockedLog.Allow(time.Now()) {
-		s.cfg.Log.Warn().Stringer("blocked_by", blockers).Msg("cannot acquire the lease, because a transaction locks the progress row")
+		s.cfg.Log.Warn().Stringer("blocked_by", blockers).Msg("polling waits for a transaction that locks the progress row")
 	}
 	return blockers.String()
 }

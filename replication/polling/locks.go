@@ -29,7 +29,13 @@ func (s *Source) isolate(ctx context.Context, o *outbox, err error) error {
 		return s.unlessDropped(ctx, o, err)
 	}
 	o.changes.moved, o.auditDue, s.interrupted = true, true, true
-	return s.listLocks(ctx)
+	if err := s.listLocks(ctx); err != nil {
+		return err
+	}
+	if !o.locked() { // a read also updates the progress row
+		s.blocker(ctx)
+	}
+	return nil
 }
 
 // followLocks notices when a locked table is free again.

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -28,6 +29,9 @@ func (s *Source) poll(ctx, stop context.Context, h replication.Handler) (all out
 			continue
 		}
 		one, err := s.visit(ctx, stop, o, h)
+		if pgsession.IsLockTimeout(err) {
+			one = noRows // so that a pause follows
+		}
 		if err = s.isolate(ctx, o, err); err != nil {
 			return all, err
 		}

@@ -112,10 +112,7 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 func lockForSnapshot(ctx context.Context, conn *pgx.Conn, o *outbox) error {
 	ctx, cancel := query.Bound(ctx)
 	defer cancel()
-	if err := query.LimitLockWaits(ctx, conn); err != nil {
-		return err
-	}
-	return query.Classify(dbstate.LockUnchanged(ctx, conn, []dbstate.Relation{o.Relation}))
+	return query.Briefly(ctx, conn, func() error { return dbstate.LockUnchanged(ctx, conn, []dbstate.Relation{o.Relation}) })
 }
 
 // olderRows are handed on between two looks at the clock.

@@ -29,7 +29,7 @@ func (s *Source) readyTables(ctx context.Context) (*survey.Result, error) {
 		return nil, err
 	}
 	if len(found.Ready) == 0 {
-		return nil, found.Err()
+		return nil, found.Problems
 	}
 	return found, s.store.CheckHalted(ctx, s.conn, false)
 }

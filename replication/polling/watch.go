@@ -89,7 +89,7 @@ func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 		return err
 	}
 	if len(found.Ready) == 0 {
-		return found.Err()
+		return found.Problems
 	}
 	if err := progress.StoreOf(c).CheckHalted(ctx, conn, false); err != nil {
 		return err

@@ -42,6 +42,8 @@ func TestRowOfDroppedTenantGivesUpItsOID(t *testing.T) {
 			r.requireFlowing()
 		}
 		r.relay.Stop(t)
+		r.setUp()
+		r.Relay(tablesOption, tables, "-check").MustEnd(t, 0)
 		r.restart()
 		r.must(r.judge().ExactlyOnce())
 	})

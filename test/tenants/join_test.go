@@ -1,9 +1,12 @@
 package tenants_test
 
 import (
+	"context"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 )
 
 func TestTenantIsSetUpDuringAModeSwitch(t *testing.T) {
@@ -67,4 +70,26 @@ func TestEmptyTenantJoinsWithoutARecovery(t *testing.T) {
 	if metrics := r.relay.Get(t, "/metrics"); regexp.MustCompile(`(?m)^outbox_relay_slot_recoveries_total.* [1-9]`).MatchString(metrics) {
 		t.Error("a recovery started")
 	}
+}
+
+// The relay's first session has no checkpoint when it starts, and the tenant writes throughout its setup.
+func TestBusyTenantJoinsTheFirstSession(t *testing.T) {
+	t.Parallel()
+	d := deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"slot.recover=true"}})
+	r := &rig{Deployment: d, t: t, mode: streaming}
+	r.Exec(`CREATE SEQUENCE audit.version; ALTER TABLE outbox ALTER id SET DEFAULT gen_random_uuid()`)
+	r.ApplyDDL()
+	r.CreateSlot()
+	r.restart()
+	r.Await(`SELECT checkpoint_at IS NOT NULL FROM outbox_relay`)
+	r.create("t1")
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.write("t1")
+	load := &steadyLoad{rig: r, tenants: []string{"t1", "t1", "t1"}}
+	conn, ended := r.Connect(), make(chan error, 1)
+	go func() { ended <- load.run(ctx, conn) }()
+	r.setUp()
+	r.must(r.judgeAfter(stop, ended).AtLeastOnce())
 }

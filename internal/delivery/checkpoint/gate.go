@@ -2,8 +2,11 @@ package checkpoint
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
@@ -18,52 +21,60 @@ var ErrOlderRows = replication.Transient.Problem(query.ReasonChanged, "a new out
 
 // gate examines the first streamed row of each table. It belongs to the stream's goroutine.
 type gate struct {
-	active bool // a recovery has a checkpoint to start from
-	passed map[uint32]bool
+	// loadedAt precedes the session's read of the progress rows. It is 0 if the gate is off.
+	loadedAt pglogrepl.LSN
+	rows     []progress.Row
+	passed   map[uint32]bool
 }
 
 // gateTimeout bounds the lookup of a new table's progress row, during which nothing is streamed.
 const gateTimeout = 5 * time.Second
 
 // checkOlderRows returns ErrOlderRows if a row must not be sent yet. position is 0 if it has none.
-func (s *Session) checkOlderRows(table uint32, position int64) error {
-	if !s.gate.active || s.gate.passed[table] {
+func (s *Session) checkOlderRows(table uint32, position int64, commit pglogrepl.LSN) (err error) {
+	g := &s.gate
+	if g.loadedAt == 0 || g.passed[table] {
 		return nil
 	}
-	s.gate.passed[table] = true
-	if position <= 1 || !s.ledger.limited() { // a recovery cannot start while progress cannot be stored
-		return nil
+	if position > 1 && s.ledger.limited() { // a recovery cannot start while progress cannot be stored
+		rows := g.rows
+		if s.filter.rows[table] == nil && commit >= g.loadedAt { // the table may have been set up since
+			if rows, err = s.reloadRows(); err != nil {
+				return err
+			}
+		}
+		if hasOlderRows(rows, table, position) {
+			return ErrOlderRows
+		}
 	}
-	row := s.filter.rows[table]
-	if row == nil {
-		row = s.loadNewRow(table)
-	}
-	if row != nil && row.Settled() < min(row.State.Predating, position-1) {
-		return ErrOlderRows
-	}
+	g.passed[table] = true
 	return nil
 }
 
-// loadNewRow returns nil if the table is not set up. Its connection is its own, because Run may be using the session's.
-func (s *Session) loadNewRow(table uint32) *progress.Row {
-	store := s.cfg.store()
-	store.Outbox = table
-	var rows []progress.Row
+// hasOlderRows reports whether a table has unsent rows from before its setup below a position, and a recovery can send them.
+func hasOlderRows(rows []progress.Row, table uint32, position int64) bool {
+	i := slices.IndexFunc(rows, func(r progress.Row) bool { return r.OID == table })
+	if i < 0 || !anyCheckpoint(rows) {
+		return false
+	}
+	settled := rows[i].Settled()
+	if rows[i].Version == 0 { // whichever mode the setup has recorded, the table is sent from its first row
+		settled = 0
+	}
+	return settled < min(rows[i].State.Predating, position-1)
+}
+
+// reloadRows has its own connection, because Run may be using the session's. After an error,
+// the next session finds the row when it starts.
+func (s *Session) reloadRows() (rows []progress.Row, _ error) {
 	err := pgsession.WithConn(context.Background(), s.cfg.Dial, gateTimeout, func(ctx context.Context, conn *pgx.Conn) error {
 		return query.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
-			rows, err = store.Load(ctx, conn)
+			rows, err = s.cfg.store().Load(ctx, conn)
 			return err
 		})
 	})
 	if err != nil {
-		s.cfg.Log.Warn().Err(err).Uint32("table_oid", table).
-			Msg("cannot check whether a new outbox table has older rows; they would be sent after its newer ones")
+		return nil, query.Changed(fmt.Errorf("check whether a new outbox table has older rows: %w", err))
 	}
-	if len(rows) == 0 {
-		return nil
-	}
-	if rows[0].Version == 0 { // whichever mode the setup has recorded, the table is sent from its first row
-		rows[0].Rewind(0)
-	}
-	return &rows[0]
+	return withoutDropped(rows), nil
 }

@@ -127,7 +127,7 @@ func (h *history) start(stream Stream) {
 	s.overviewAt = time.Now().Add(time.Hour) // the set of tables does not change
 	s.ledger.replayUntil = max(stream.Remembered, h.limit)
 	for oid, o := range h.outboxes {
-		numbered, _ := h.describe(h.t.Context(), oid) //nolint:errcheck // the model has no error here
+		numbered, _ := h.describe(h.t.Context(), oid)
 		s.tables[oid] = newTable(new(o.stored), numbered, true, h.end)
 	}
 	h.limit, h.read, h.acked = s.limit, s.limit, s.limit

@@ -78,7 +78,7 @@ func CheckRecovery(ctx context.Context, shared progress.Config) error {
 				return cfg.store().DoubtError(row.Doubt)
 			}
 			var found progress.Obstacle
-			err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
+			err := query.OnTable(ctx, conn, func(ctx context.Context) (err error) {
 				found, err = cfg.store().FindObstacle(ctx, conn, &row)
 				return err
 			})
@@ -111,7 +111,7 @@ func (c *config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []prog
 		return err
 	}
 	for _, row := range rows {
-		err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
+		err := query.OnTable(ctx, conn, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
 		if err != nil && !pgsession.IsLockTimeout(err) {
 			return err
 		}

@@ -16,6 +16,7 @@ package checkpoint
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -131,10 +132,17 @@ func (s *Session) begin(ctx context.Context) error {
 			return found.Problems
 		}
 	}
+	if s.cfg.Recover && !s.stream.ungated {
+		now, err := query.CurrentLSN(ctx, s.link.conn)
+		if err != nil {
+			return err
+		}
+		s.gate.loadedAt = now
+	}
 	rows, err := s.load(ctx)
 	if err == nil {
 		s.filter.load(rows)
-		s.gate.active = s.cfg.Recover && !s.stream.ungated && anyCheckpoint(rows)
+		s.gate.rows = slices.Clone(rows)
 		s.ledger.replayUntil = max(s.stream.Remembered, storedUntil(rows))
 		err = s.claim(ctx, rows)
 	}
@@ -181,7 +189,7 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 	if numbered && s.filter.polled(rel.OID, position, commit) {
 		return true, nil
 	}
-	if err := s.checkOlderRows(rel.OID, position); err != nil {
+	if err := s.checkOlderRows(rel.OID, position, commit); err != nil {
 		return false, err
 	}
 	if s.tracksRows() {

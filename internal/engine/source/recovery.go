@@ -121,7 +121,10 @@ func (m *Manager) openUntracked(ctx context.Context, problem error) (Source, err
 	if s, ok := src.(*stream); ok {
 		s.untracked = true
 		m.cfg.Log.Error().Err(problem).Msg("slot recovery would fail if the slot were lost")
-		m.board.update(func(v *view) { v.recovery.Problem = problem.Error() })
+		m.board.update(func(v *view) {
+			v.recovery.Problem = problem.Error()
+			v.recovers = v.recovers || m.cfg.RecoverIfSetUp // the table cannot tell, and the alert needs the gauge
+		})
 	}
 	return src, err
 }
