@@ -161,6 +161,9 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	if Reason(err) == "privilege" {
 		return deniedLogin(config, err)
 	}
+	if lacksLogin(err) {
+		return repair.SQL(err, "ALTER ROLE "+Quote(config.User)+" LOGIN")
+	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
 			"upgrade it, connect to PostgreSQL directly or use -mode polling. Remove any other rejected parameter from the connection string", err))

@@ -37,3 +37,9 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 	}
 	return err
 }
+
+// lacksLogin reports that the role has NOLOGIN, which shares its SQLSTATE with the rejections of pg_hba.conf.
+func lacksLogin(err error) bool {
+	pg, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && Reason(pg) == "auth" && strings.Contains(pg.Message, "not permitted to log in")
+}

@@ -2,6 +2,7 @@ package prune_test
 
 import (
 	"cmp"
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -22,6 +23,9 @@ func TestCheckPredictsDeleteWithoutReplicaIdentity(t *testing.T) {
 	stop()
 	if err == nil || checked.ExitCode != daemon.Code(err) {
 		t.Fatalf("the check ends with %d, and a pass with %d: %v", checked.ExitCode, daemon.Code(err), err)
+	}
+	if !strings.Contains(err.Error(), "REPLICA IDENTITY FULL") {
+		t.Errorf("the pass prints no repair: %v", err)
 	}
 	for _, finding := range checked.Checks {
 		r.exec(finding.Repair)

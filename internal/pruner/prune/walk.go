@@ -5,9 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -106,13 +111,34 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("delete rows of %s: %w", s.table.Name, err)
+			return s.deleteError(ctx, err)
 		}
 		if s.cfg.BatchSize == 0 || deleted < int64(s.cfg.BatchSize) {
 			s.unproven += unproven
 			return nil
 		}
 	}
+}
+
+// deleteError adds the repair if PostgreSQL rejects the DELETE for lack of a replica identity.
+func (s *pass) deleteError(ctx context.Context, err error) error {
+	const objectNotInPrerequisiteState = "55000"
+	err = fmt.Errorf("delete rows of %s: %w", s.table.Name, err)
+	if !hasCode(err, objectNotInPrerequisiteState) {
+		return err
+	}
+	problems, lookupErr := query(ctx, &s.session, func(ctx context.Context, conn *pgx.Conn) (map[uint32]error, error) {
+		return dbstate.CheckDeletes(ctx, conn, []uint32{s.table.OID})
+	})
+	members := daemon.Apart(problems[s.table.OID])
+	if lookupErr != nil || members == nil {
+		return err
+	}
+	var statements []string
+	for _, problem := range members {
+		statements = append(statements, repair.Explain(problem).Repair)
+	}
+	return repair.SQL(fmt.Errorf("%w; %s", err, repair.Explain(members[0]).Cause), statements...)
 }
 
 // deleteSQL deletes one batch, and counts the deleted and the unproven rows. A row that is updated

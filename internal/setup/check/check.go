@@ -132,7 +132,7 @@ func oneLine(text string) string {
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
-	return strings.ReplaceAll(strings.Join(slices.Compact(lines), "; "), ":; ", ": ")
+	return strings.NewReplacer(":; ", ": ", ";; ", "; ").Replace(strings.Join(slices.Compact(lines), "; "))
 }
 
 func (n *notes) ok(check, format string, args ...any) {

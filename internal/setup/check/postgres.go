@@ -62,10 +62,10 @@ func (n *notes) postgres(ctx context.Context) {
 	n.stuckPolling()
 }
 
-// cannotConnect reports a failed connection. -setup repairs it if the server says that the role is missing or has no LOGIN.
+// cannotConnect reports a failed connection. -setup repairs it if the server says that the role is missing.
 func (n *notes) cannotConnect(err error) {
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "28000" && pg.Routine == "InitializeSessionUserId" {
-		n.fail("connection", err, n.setupCommand())
+		n.fail("connection", err, n.setupCommand()) // a role without LOGIN has a repair of its own
 		return
 	}
 	n.fail("connection", err)
@@ -203,6 +203,9 @@ func describeWALLevel(f *start.Facts) string {
 func (n *notes) publication(f *start.Facts) {
 	name := n.Replication.Publication
 	switch {
+	case f.Publication == nil && f.Slot != nil && !n.Recover:
+		n.warn("publication", "", "%q does not exist, but slot %q does; if the slot was read through another publication, set -publication.name to it. "+
+			"Otherwise the relay would create it, and exit with code 3 at the first change that was written meanwhile", name, n.Replication.Slot)
 	case f.Publication == nil:
 		n.ok("publication", "%q does not exist; the relay would create it: %s", name, start.PublicationSQL(&n.Replication, f))
 	case f.Slot != nil && f.Publication.Age <= f.Slot.XminAge:

@@ -159,6 +159,21 @@ func TestMissingRoleIsRepairedBySetup(t *testing.T) {
 	}
 }
 
+func TestRoleWithoutLoginHasRepair(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.db.Exec(t, "ALTER ROLE "+r.role+" NOLOGIN")
+	r.judge(t, broken{check: "postgresql.connection", level: check.Error, code: 1, repair: "ALTER ROLE", mends: true})
+}
+
+func TestSlotWithoutItsPublicationIsAWarning(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.db.Exec(t, "SELECT pg_create_logical_replication_slot('"+r.config.Replication.Slot+"', 'pgoutput')")
+	r.db.Exec(t, "DROP PUBLICATION outbox_relay; ALTER ROLE "+r.role+" SUPERUSER")
+	r.judge(t, broken{check: "postgresql.publication", level: check.Warning, message: "-publication.name"})
+}
+
 func TestUnloggedOutboxHasRepair(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
