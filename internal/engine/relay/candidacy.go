@@ -27,6 +27,7 @@ type candidacy struct {
 	log   zerolog.Logger
 
 	standby      bool
+	admitted     bool      // a probe has passed since the slot or lease was last held
 	led          bool      // the latest session was this relay's
 	waitingSince time.Time // for another holder, in the current attempt
 	deferUntil   time.Time // zero unless the slot or lease is being left to others
@@ -40,12 +41,12 @@ func (c *candidacy) waiting(now time.Time) {
 		c.waitingSince = now
 	}
 	c.standby = c.standby || !c.led || now.Sub(c.waitingSince) >= standbySettleTime
-	c.deferUntil = time.Time{}
+	c.deferUntil, c.admitted = time.Time{}, false
 }
 
 // attemptEnded records whether an attempt to open a source has made this relay the leader.
 func (c *candidacy) attemptEnded(leads bool) {
-	c.waitingSince, c.deferUntil = time.Time{}, time.Time{}
+	c.waitingSince, c.deferUntil, c.admitted = time.Time{}, time.Time{}, false
 	if leads {
 		c.standby, c.led = false, true
 	}
@@ -55,10 +56,11 @@ func (c *candidacy) attemptEnded(leads bool) {
 func (c *candidacy) handedOver() { c.standby = true }
 
 // mayLead probes Kafka afresh, because the standby's periodic check may predate the fault.
+// One success covers all steps of a takeover, some of which hold locks.
 func (c *candidacy) mayLead(ctx context.Context) bool {
 	deferring := !c.deferUntil.IsZero()
 	switch {
-	case !c.standby, deferring && !time.Now().Before(c.deferUntil):
+	case !c.standby, c.admitted, deferring && !time.Now().Before(c.deferUntil):
 		return true
 	case deferring && time.Since(c.probedAt) < reprobeInterval:
 		return false
@@ -73,5 +75,6 @@ func (c *candidacy) mayLead(ctx context.Context) bool {
 		c.deferUntil = c.probedAt.Add(deferral)
 		c.log.Warn().Err(err).Stringer("for", deferral).Msg("standby cannot reach all Kafka brokers, so it lets other relays take over first")
 	}
-	return err == nil
+	c.admitted = err == nil
+	return c.admitted
 }

@@ -50,6 +50,10 @@ func TestCandidacyDefersOnlyAStandbyWithoutKafka(t *testing.T) {
 				if waited := time.Since(began); waited != test.want {
 					t.Errorf("it deferred for %s, want %s", waited, test.want)
 				}
+				test.kafka = errNoBroker
+				if !c.mayLead(t.Context()) {
+					t.Error("it stopped in the middle of the takeover")
+				}
 			})
 		})
 	}
