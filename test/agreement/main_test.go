@@ -28,7 +28,7 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 6, "number of generated states")
+	seeds     = flag.Uint64("seeds", 12, "number of generated states")
 	firstSeed = flag.Uint64("first", 1, "seed of the first generated state")
 )
 

@@ -104,6 +104,8 @@ func optionStates() []state {
 		}},
 		{name: "headers in a text column", sql: []string{plainOutbox, `ALTER TABLE outbox ADD headers text DEFAULT '{"event-type": "Paid"}'`},
 			history: setUp, checkFirst: true, says: []string{"table.field.event.headers"}},
+		{name: "headers in a column with another name", sql: []string{plainOutbox, `ALTER TABLE outbox ADD metadata jsonb DEFAULT '{"tenant": "north"}'`},
+			says: []string{"-table.field.event.headers metadata"}, stop: true},
 		{name: "role name too long", role: long, exit: 2, refuses: true, says: []string{"63 bytes"}, stop: true},
 		{name: "table name too long", options: []string{"table.include.list=public." + long}, exit: 2, refuses: true, says: []string{"63 bytes"}, stop: true},
 		{name: "the application's URL", quiet: true, prepare: func(w *world) {
@@ -139,6 +141,8 @@ func neighborStates() []state {
 		{name: "another database's slot", prepare: func(w *world) {
 			pgtest.CreateDB(w.t, w.db.Server).Exec(w.t, w.names.Replace(createSlot))
 		}, exit: 2, refuses: true, says: []string{"slot.name"}, decision: ownNames, complete: true},
+		{name: "Debezium's slot without its publication's name", sql: []string{plainOutbox, `CREATE PUBLICATION dbz_publication FOR TABLE outbox`, createSlot},
+			exit: 2, refuses: true, says: []string{"publication.name"}, decision: []string{"publication.name=dbz_publication"}, complete: true},
 		{name: "a replica's publication", sql: []string{`CREATE PUBLICATION everything FOR ALL TABLES`}, says: []string{"warning", "everything"}},
 		{name: "default privileges", sql: []string{`CREATE ROLE $other; ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO $other`},
 			says: []string{"warning", "$other"}},
@@ -180,8 +184,16 @@ func silentStates() []state {
 		{name: "look-alike beside an explicit list", sql: []string{staging}, options: listed, says: []string{"warning", "staging.outbox"}, stop: true},
 		{name: "look-alike beside an explicit list, checked", sql: []string{staging}, options: listed, history: setUp, checkFirst: true,
 			says: []string{"staging.outbox"}},
+		{name: "look-alike at a later setup", sql: []string{staging}, options: listed, history: setUp, says: []string{"staging.outbox"}, stop: true},
+		{name: "cloned tenant", options: []string{"table.include.list=t_a.outbox"}, tables: []string{"t_a.outbox", "t_b.outbox"}, history: relayed,
+			damage:  []string{`CREATE SCHEMA t_b; CREATE TABLE t_b.outbox (LIKE t_a.outbox INCLUDING ALL)`},
+			prepare: func(w *world) { w.configure("table.include.list=t_.*[.]outbox") }, checkFirst: true, complete: true},
 		{name: "restored schema", options: []string{appOutbox}, tables: inApp, history: relayed, prepare: dumpAndRestore("--schema=app"),
 			exit: 2, says: []string{"replication slot"}, complete: true},
+		{name: "restored schema that the relay owns", options: []string{appOutbox}, tables: inApp, history: relayed, prepare: func(w *world) {
+			dumpAndRestore("--schema=app")(w)
+			w.exec(`ALTER DATABASE $db OWNER TO $relay; ALTER TABLE app.outbox OWNER TO $relay`)
+		}, checkFirst: true, complete: true},
 		{name: "restored schema, polled", options: []string{appOutbox, polling}, tables: inApp, history: relayed, prepare: dumpAndRestore("--schema=app"),
 			complete: true},
 		{name: "schema-only dump", options: []string{appOutbox}, tables: inApp, history: setUp, prepare: func(w *world) {

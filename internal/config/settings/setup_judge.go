@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -27,28 +28,37 @@ import (
 // invalidPassword is the SQLSTATE for a wrong password, an expired one, and a missing role.
 const invalidPassword = "28P01"
 
+// lockedTimeout bounds the checks while a table is locked.
+const lockedTimeout = 5 * time.Second
+
 // setupJudge applies the rules of startup to a database whose plan is complete. The plan has
 // already compared each role's privileges, including the application's, with what it needs.
 type setupJudge struct {
 	*Settings
 	asAdmin func() (*pgx.ConnConfig, error)
 	report  provision.Reporter
+	result  provision.Result
 }
 
-func (j *setupJudge) run(ctx context.Context, config *provision.Config, result provision.Result) error {
+func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
 	asItself, err := j.tryLogin(ctx, "relay", &j.Database)
 	if err != nil {
 		return err
 	}
-	if result.Locked != nil { // one tenant's maintenance must not fail the deployment of all
-		j.report.Warning(result.Locked[0] + " is locked, so only the catalog was checked; run -check when that has ended")
-		return nil
+	if j.result.Locked != nil { // one tenant's maintenance must not fail the deployment of all
+		j.report.Warning(j.result.Locked[0] + " is locked, so not everything can be checked; run -check when that has ended")
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lockedTimeout)
+		defer cancel()
 	}
-	if err := j.relay(ctx, asItself); err != nil || result.PrunerIsForeign {
+	if err := j.relay(ctx, asItself); err != nil || j.result.PrunerIsForeign || j.result.Locked != nil && ctx.Err() != nil {
 		return err
 	}
 	pruner, err := j.Pruner()
-	if err != nil { // the relay works without a pruner, which reports its own options
+	if err != nil { // the relay works without a pruner
+		if j.result.Changed {
+			j.report.Note("outbox-pruner cannot use this configuration as it is: " + err.Error())
+		}
 		return nil
 	}
 	if config.Pruner != config.Relay || pruner.Database.Name() != j.Database.Name() {
@@ -74,7 +84,8 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 		return true, pgsession.Close(conn)
 	}
 	role, roleErr := login(database)
-	if rejection, ok := errors.AsType[*pgconn.PgError](err); ok && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM {
+	rejection, rejected := errors.AsType[*pgconn.PgError](err)
+	if rejected && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM {
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role, "+
 			`so correct the configured one, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
 	}
@@ -95,10 +106,13 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		config.Polling.Dial = config.Replication.Dial
 	}
 	var errs []error
-	for _, f := range check.Database(ctx, check.Config{Config: config, RouterOptions: j.Router}).Checks {
+	for _, f := range check.Database(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()}).Checks {
 		aboutLogin := f.Check == "postgresql.replication" || f.Check == "postgresql.connection" || replication.Reason(f.Err) == "privilege"
 		switch {
+		case f.Level == report.Warning && j.repeats(f.Check):
+			j.report.Warning(strings.TrimSuffix(f.Message+"; set "+f.Repair, "; set "))
 		case f.Err == nil || aboutLogin && !asItself:
+		case j.result.Locked != nil && (f.Code == daemon.Restart || errors.Is(f.Err, context.DeadlineExceeded) || pgsession.IsLockTimeout(f.Err)):
 		case f.Level == report.Error:
 			errs = appendDistinct(errs, &daemon.ExitError{Code: f.Code, Err: f.Err})
 		case replication.Reason(f.Err) == "table_unnamed":
@@ -108,6 +122,11 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// repeats selects the warnings of -check about events or headers that would go unsent. The plan has warned about a new table.
+func (j *setupJudge) repeats(name string) bool {
+	return !j.result.CreatedOutbox && (name == "postgresql.other_table" || name == "postgresql.headers" && j.result.Changed)
 }
 
 // toleratedByStartup are the checks whose problems do not stop a relay that has its slot and another table to relay.

@@ -39,8 +39,8 @@ func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (change
 		return false, s.setupLoginError(admin.User, err)
 	}
 	if err == nil {
-		judge := setupJudge{Settings: s, asAdmin: asAdmin, report: report}
-		err = judge.run(ctx, config, result)
+		judge := setupJudge{Settings: s, asAdmin: asAdmin, report: report, result: result}
+		err = judge.run(ctx, config)
 	}
 	if err != nil {
 		return result.Changed, setupError(err)

@@ -32,7 +32,8 @@ const maxRounds = 4
 
 // Result is what a run did.
 type Result struct {
-	Changed bool
+	Changed       bool
+	CreatedOutbox bool
 	// PrunerIsForeign means that the outbox is pruned by a role that the options do not name.
 	PrunerIsForeign bool
 	// Locked lists the tables that a query would have to wait for.
@@ -209,6 +210,7 @@ func (r *runner) record(step *Step, err error) {
 			r.report.Changed(change)
 		}
 		r.outcomes[change], r.result.Changed = applied, true
+		r.result.CreatedOutbox = r.result.CreatedOutbox || change.Kind == CreateTable
 	}
 }
 

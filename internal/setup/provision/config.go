@@ -68,7 +68,8 @@ func (p *planner) checkNames() error {
 	check := func(kind string, names ...string) {
 		for _, name := range names {
 			if len(name) > ddl.MaxNameBytes {
-				errs = append(errs, fmt.Errorf("the %s name %q is longer than PostgreSQL's limit of %d bytes; choose a shorter one", kind, name, ddl.MaxNameBytes))
+				errs = append(errs, fmt.Errorf("the %s name %q is longer than PostgreSQL's limit of %d bytes; choose a shorter one",
+					kind, name, ddl.MaxNameBytes))
 			}
 		}
 	}

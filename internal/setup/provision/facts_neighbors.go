@@ -42,7 +42,9 @@ type widePublication struct {
 }
 
 func (f *Facts) readNeighbors(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{f.readUnselected, f.readWidePublications, f.readDefaultWriters, f.readManagers} {
+	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
+		f.readUnselected, f.readWidePublications, f.readDefaultWriters, f.readManagers,
+	} {
 		if err := read(ctx, conn, c); err != nil {
 			return err
 		}
@@ -97,7 +99,8 @@ func (f *Facts) readWidePublications(ctx context.Context, conn *pgx.Conn, c *Con
 	if c.streams() {
 		own = c.Script.Publication
 	}
-	rows, err := conn.Query(ctx, `SELECT pubname::text, puballtables, `+schemas+` FROM pg_catalog.pg_publication p WHERE pubname <> $1 ORDER BY 1`, own)
+	rows, err := conn.Query(ctx, `SELECT pubname::text, puballtables, `+schemas+`
+		FROM pg_catalog.pg_publication p WHERE pubname <> $1 ORDER BY 1`, own)
 	if err != nil {
 		return err
 	}
@@ -121,7 +124,8 @@ func (f *Facts) readDefaultWriters(ctx context.Context, conn *pgx.Conn, _ *Confi
 // The database's owner stands in for that of public.
 func (f *Facts) readManagers(ctx context.Context, conn *pgx.Conn, c *Config) error {
 	var capable []string
-	err := conn.QueryRow(ctx, `SELECT current_user::text, ARRAY(SELECT rolname::text FROM pg_catalog.pg_roles WHERE pg_has_role(oid, current_user, 'USAGE')),
+	err := conn.QueryRow(ctx, `SELECT current_user::text,
+			ARRAY(SELECT rolname::text FROM pg_catalog.pg_roles WHERE pg_has_role(oid, current_user, 'USAGE')),
 			(SELECT jsonb_build_object('', pg_get_userbyid(datdba), 'public', pg_get_userbyid(datdba))
 				|| (SELECT jsonb_object_agg(nspname, pg_get_userbyid(nspowner)) FROM pg_catalog.pg_namespace WHERE nspname <> 'public')
 			FROM pg_catalog.pg_database WHERE datname = current_database())`).Scan(&f.administrator, &capable, &f.managers)

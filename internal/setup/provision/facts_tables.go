@@ -72,7 +72,9 @@ func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, c *Config) (err 
 }
 
 // describe returns the tables that match.
-func (f *Facts) describe(ctx context.Context, conn *pgx.Conn, details dbstate.Details, match func(dbstate.Relation) bool) ([]*dbstate.Table, error) {
+func (f *Facts) describe(
+	ctx context.Context, conn *pgx.Conn, details dbstate.Details, match func(dbstate.Relation) bool,
+) ([]*dbstate.Table, error) {
 	matched := slices.DeleteFunc(slices.Clone(f.relations), func(r dbstate.Relation) bool { return !r.IsTable() || !match(r) })
 	return dbstate.Describe(ctx, conn, matched, details)
 }
@@ -102,7 +104,9 @@ func (f *Facts) completeOutboxes(ctx context.Context, conn *pgx.Conn, c *Config)
 			t.unindexed = []*dbstate.Table{&t.Table}
 		}
 	}
-	partitions, err := f.describe(ctx, conn, dbstate.Details{Position: c.Script.Position}, func(r dbstate.Relation) bool { return parentOf[r.OID] != nil })
+	partitions, err := f.describe(ctx, conn, dbstate.Details{Position: c.Script.Position}, func(r dbstate.Relation) bool {
+		return parentOf[r.OID] != nil
+	})
 	for _, partition := range partitions {
 		if t := parentOf[partition.OID]; !partition.Position.Indexed {
 			t.unindexed = append(t.unindexed, partition)

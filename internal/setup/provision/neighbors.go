@@ -164,7 +164,8 @@ func (p *planner) warnAboutOwner() {
 			continue
 		}
 		managers = append(managers, manager)
-		if schema := "ALTER SCHEMA " + replication.Quote(name.Schema) + " OWNER TO " + replication.Quote(manager); !p.schemas[name.Schema] && !slices.Contains(statements, schema) {
+		schema := "ALTER SCHEMA " + replication.Quote(name.Schema) + " OWNER TO " + replication.Quote(manager)
+		if !p.schemas[name.Schema] && !slices.Contains(statements, schema) {
 			statements = append(statements, schema)
 		}
 		statements = append(statements, "ALTER TABLE "+name.SQL()+" OWNER TO "+replication.Quote(manager))

@@ -196,7 +196,9 @@ func (p *planner) tracksPositions() bool {
 	case p.NoRecovery:
 		return false
 	}
-	return p.AddPosition || !slices.ContainsFunc(p.wanted, func(t *table) bool { return !t.isNew() && (t.Partition || !t.Position.Meets(dbstate.ForSetup)) })
+	return p.AddPosition || !slices.ContainsFunc(p.wanted, func(t *table) bool {
+		return !t.isNew() && (t.Partition || !t.Position.Meets(dbstate.ForSetup))
+	})
 }
 
 func (p *planner) createSchema(step *Step, kind Kind, name string) {
@@ -270,7 +272,8 @@ func (p *planner) whyNoRecovery() (cause, advice string) {
 		if defects := t.Position.Check(dbstate.ForSetup); t.hasPosition() && defects != nil {
 			explained := repair.Explain(t.Explain(defects[0], p.Relay.Name))
 			if explained.Repair == "" {
-				return explained.Cause, "set table.field.position to another serial or identity column, or to an unused name, and run -setup with -slot.recover"
+				return explained.Cause, "set table.field.position to another serial or identity column, " +
+					"or to an unused name, and run -setup with -slot.recover"
 			}
 			return explained.Cause, "run -setup again after " + explained.Repair
 		}

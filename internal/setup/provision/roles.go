@@ -51,7 +51,8 @@ func (p *planner) allowReplication(roleName string) {
 	}
 	step := &Step{ifDenied: &repair.Problem{
 		Err: replication.Configuration.Problem("privilege", "role %s needs REPLICATION, unless you use -mode polling. Only a superuser can grant it or, "+
-			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; Aiven has the switch pg_allow_replication for it", roleName),
+			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; "+
+			"Aiven has the switch pg_allow_replication for it", roleName),
 		SQL: []string{sql},
 	}}
 	step.add(CreateRole, change, sql)
