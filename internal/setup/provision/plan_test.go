@@ -118,6 +118,13 @@ func TestEachRoleGetsWhatItNeedsAndNoMore(t *testing.T) {
 func TestAnInterruptedSetupKeepsTheFirstStart(t *testing.T) {
 	eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		d := randomDatabase(t, random, true)
+		if random.IntN(3) == 0 { // no outbox can be tracked before the operator's repair
+			d.config.AddPosition = true
+			for _, outbox := range d.outboxes {
+				d.addPosition(outbox)
+				outbox.Position.Cache = 20
+			}
+		}
 		for range random.IntN(4) {
 			d.setUp(random.IntN(8))
 		}
