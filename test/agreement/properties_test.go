@@ -142,6 +142,9 @@ func (r *report) findings(level string) []finding {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(f finding) bool { return f.Level != level })
 }
 
+// sqlStates has the causes that a program reports in PostgreSQL's words, and -check in its own.
+var sqlStates = map[string]string{"default_transaction_read_only is on": "SQLSTATE 25006", "replica identity": "SQLSTATE 55000"}
+
 // explains reports whether the text gives the cause of one of the report's errors or, if it has none, of a warning.
 func (r *report) explains(text string) bool {
 	const significant = 50
@@ -151,6 +154,11 @@ func (r *report) explains(text string) bool {
 	}
 	return slices.ContainsFunc(problems, func(f finding) bool {
 		cause := strings.TrimPrefix(strings.TrimPrefix(f.Message, keepsPolling), unprotected)
+		for phrase, sqlState := range sqlStates {
+			if strings.Contains(cause, phrase) && strings.Contains(text, sqlState) {
+				return true
+			}
+		}
 		return strings.Contains(text, cause[:min(len(cause), significant)])
 	})
 }
@@ -372,9 +380,17 @@ func (w *world) prunerArgs() []string {
 	return args
 }
 
-func (w *world) prune(args ...string) outcome {
-	out, code := w.run("", slices.Concat([]string{"outbox-pruner", "-once"}, w.prunerArgs(), args)...)
-	return outcome{works: code == 0, code: code, cause: loggedErrors(out)}
+// prune runs one complete pass. A relay that has just started can interrupt a pass with its first checkpoint.
+func (w *world) prune() (result outcome) {
+	wait.Until(w.t, timeout, "a pass is not interrupted", func(context.Context) error {
+		out, code := w.run("", append([]string{"outbox-pruner", "-once"}, w.prunerArgs()...)...)
+		result = outcome{works: code == 0, code: code, cause: loggedErrors(out)}
+		if code == 1 && strings.Contains(result.cause, "changed during the pass") {
+			return errors.New(result.cause)
+		}
+		return nil
+	})
+	return result
 }
 
 // verifyPruner compares the pruner with its -check. After a successful -setup, it must delete a delivered row of each outbox.

@@ -154,7 +154,7 @@ func login(database *postgres.Database) (provision.Role, error) {
 
 // prunerDatabase returns the pruner's connection. Its other options may be invalid, as long as no pruner runs.
 func (s *Settings) prunerDatabase() *postgres.Database {
-	pruner, _ := s.Pruner() //nolint:errcheck // connecting reports what is wrong with the database options
+	pruner, _ := s.Pruner() // connecting reports what is wrong with the database options
 	return &pruner.Database
 }
 
