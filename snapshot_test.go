@@ -92,6 +92,8 @@ func TestRelayThatStallsDuringASnapshotGivesWay(t *testing.T) {
 	embedded.Start(t, s.config)
 	kafkatest.Read(t, s.config.Brokers, kafkatest.Count(1), topic)
 	connect() // for the rows that the former leader has queued
+	kafkatest.Read(t, s.config.Brokers, kafkatest.Count(snapshotRows), topic)
+	proxy.Heal()
 	wait.Until(t, embedded.Timeout, "the former leader logs the cause", func(context.Context) error {
 		if !noticed.Load() {
 			return errors.New("it has not")

@@ -27,8 +27,9 @@ type Heartbeat struct {
 	done     chan struct{}
 }
 
-// StartHeartbeat calls ping regularly, from another goroutine. lock names the lock for the error.
-func StartHeartbeat(lock string, ping func(context.Context) error) *Heartbeat {
+// StartHeartbeat calls ping regularly, from another goroutine. The lock counts as lost when a ping fails, or is
+// not answered within the timeout. lock names it for the error.
+func StartHeartbeat(lock string, timeout time.Duration, ping func(context.Context) error) *Heartbeat {
 	stopped := make(chan struct{})
 	h := &Heartbeat{stop: sync.OnceFunc(func() { close(stopped) }), done: make(chan struct{})}
 	h.held, h.lose = context.WithCancelCause(context.Background())
@@ -38,7 +39,7 @@ func StartHeartbeat(lock string, ping func(context.Context) error) *Heartbeat {
 		ticker := time.NewTicker(HeartbeatInterval)
 		defer ticker.Stop()
 		for {
-			if err := h.beat(ping); err != nil {
+			if err := h.beat(timeout, ping); err != nil {
 				h.lose(fmt.Errorf("lost the connection to PostgreSQL that holds %s: %w", lock, err))
 				return
 			}
@@ -52,8 +53,8 @@ func StartHeartbeat(lock string, ping func(context.Context) error) *Heartbeat {
 	return h
 }
 
-func (h *Heartbeat) beat(ping func(context.Context) error) error {
-	ctx, cancel := context.WithDeadline(context.Background(), h.answered.Load().Add(heldFor))
+func (h *Heartbeat) beat(timeout time.Duration, ping func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(h.held, timeout)
 	defer cancel()
 	sent := time.Now()
 	if err := ping(ctx); err != nil {
@@ -63,19 +64,22 @@ func (h *Heartbeat) beat(ping func(context.Context) error) error {
 	return nil
 }
 
-// Held reports whether the server cannot have released the lock yet. It is also correct right after a freeze.
+// Held reports whether the server cannot have released the lock yet. It is also correct right after a freeze,
+// and becomes true again if a late ping is answered.
 func (h *Heartbeat) Held() bool {
 	return h.held.Err() == nil && time.Since(*h.answered.Load()) < heldFor
 }
 
-// OnLoss calls lost in its own goroutine when the lock may have been released, unless stop was called before.
+// OnLoss calls lost in its own goroutine when the lock counts as lost, unless stop was called before.
 func (h *Heartbeat) OnLoss(lost context.CancelCauseFunc) (stop func() bool) {
 	return context.AfterFunc(h.held, func() { lost(context.Cause(h.held)) })
 }
 
-// Stop waits for a ping that is in flight. It may be called more than once.
+// Stop gives a ping that is in flight a moment to finish, because canceling it closes the connection. It may be called more than once.
 func (h *Heartbeat) Stop() {
 	h.stop()
+	cancel := time.AfterFunc(closeTimeout, func() { h.lose(context.Canceled) })
+	defer cancel.Stop()
 	<-h.done
 }
 

@@ -58,3 +58,9 @@ func PrepareToStream(ctx context.Context, conn *pgconn.PgConn) error {
 	}
 	return nil
 }
+
+// IdleSessionSQL returns an expression that limits how long a session with a session-level lock may be idle.
+// The connection must own its backend. A limit of 0 removes it.
+func IdleSessionSQL(limit time.Duration) string {
+	return "pg_catalog.set_config('idle_session_timeout', '" + Milliseconds(limit) + "', false)"
+}

@@ -92,7 +92,7 @@ func TestHeartbeatKeepsALockUntilTheConnectionStalls(t *testing.T) {
 	start := func(dsn, application, lockSQL string) (*pgsession.Heartbeat, context.Context) {
 		conn := connect(t, dsn, application)
 		begin(t, conn, pgsession.Tx{}, lockSQL)
-		heartbeat := pgsession.StartHeartbeat("a lock", conn.Ping)
+		heartbeat := pgsession.StartHeartbeat("a lock", pgsession.IdleLimit, conn.Ping)
 		t.Cleanup(heartbeat.Stop)
 		held, lose := context.WithCancelCause(t.Context())
 		heartbeat.OnLoss(lose)

@@ -24,8 +24,8 @@ const lockIdleLimit = 13 * time.Second
 
 // idleLimitSQL sets how long the replication connection may be idle, with or without an exported snapshot.
 func idleLimitSQL(limit time.Duration) string {
-	return fmt.Sprintf("SELECT pg_catalog.set_config('idle_session_timeout', '%[1]s', false), pg_catalog.set_config('%[2]s', '%[1]s', false)",
-		pgsession.Milliseconds(limit), pgsession.IdleInTransaction)
+	return fmt.Sprintf("SELECT %s, pg_catalog.set_config('%s', '%s', false)",
+		pgsession.IdleSessionSQL(limit), pgsession.IdleInTransaction, pgsession.Milliseconds(limit))
 }
 
 func (s *Session) tryLockSnapshot(ctx context.Context) error {
@@ -47,9 +47,9 @@ func (s *Session) execLock(ctx context.Context, action, sql string) error {
 }
 
 // keepSnapshotLock holds the lock until the Session is closed, however long the snapshot waits for Kafka.
-// An exported snapshot must have been imported.
+// While the server is slow to respond, sending only pauses. An exported snapshot must have been imported.
 func (s *Session) keepSnapshotLock() {
-	s.heartbeat = pgsession.StartHeartbeat("the snapshot's lock", func(ctx context.Context) error {
+	s.heartbeat = pgsession.StartHeartbeat("the snapshot's lock", pgsession.DefaultTimeout, func(ctx context.Context) error {
 		return s.link.Exec(ctx, "SELECT").Close()
 	})
 	s.heartbeat.Guard(s.sql.PgConn())

@@ -23,7 +23,8 @@ func TestLeaderVanishesDuringSnapshot(t *testing.T) {
 		earlier := tr.startLeader() // a first start would poll instead
 		tr.stopWriting()
 		tr.Exec(fmt.Sprintf(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
-			SELECT gen_random_uuid(), '%s', i::text, 'T', to_jsonb(repeat('x', 8000)) FROM generate_series(1, 2000) i`, tr.AggregateType("public")))
+			SELECT gen_random_uuid(), '%s', gen_random_uuid(), 'Changed', jsonb_build_object('version', 1, 'filler', repeat('x', 8000))
+			FROM generate_series(1, 2000)`, tr.AggregateType("public")))
 		tr.AwaitDelivery()
 		earlier.Stop(tr.t)
 		const unreachable = string(postgres) + ":1"

@@ -59,7 +59,7 @@ func (s *pass) lockTable(ctx context.Context) error {
 	direct := pgsession.Direct(s.conn.PgConn())
 	sql := `SELECT pg_catalog.pg_advisory_xact_lock($1)`
 	if direct {
-		sql = `SELECT pg_catalog.pg_advisory_lock($1), ` + idleLimitSQL(pgsession.IdleLimit)
+		sql = `SELECT pg_catalog.pg_advisory_lock($1), ` + pgsession.IdleSessionSQL(pgsession.IdleLimit)
 	}
 	err := s.exec(ctx, sql, s.lockKey())
 	s.locked = direct && err == nil
@@ -80,14 +80,10 @@ func (s *pass) unlockTable(ctx context.Context) error {
 		return nil
 	}
 	s.locked = false
-	if err := s.exec(ctx, `SELECT pg_catalog.pg_advisory_unlock($1), `+idleLimitSQL(0), s.lockKey()); err != nil {
+	if err := s.exec(ctx, `SELECT pg_catalog.pg_advisory_unlock($1), `+pgsession.IdleSessionSQL(0), s.lockKey()); err != nil {
 		return fmt.Errorf("release the advisory lock for %s: %w", s.table.Name, err)
 	}
 	return nil
-}
-
-func idleLimitSQL(limit time.Duration) string {
-	return `pg_catalog.set_config('idle_session_timeout', '` + pgsession.Milliseconds(limit) + `', false)`
 }
 
 // nameBlockers adds to a lock timeout the backends that lock the table or its row in the state table.

@@ -35,7 +35,7 @@ func (r *runner) awaitTurn(ctx context.Context) (*turn, error) {
 	}
 	t := &turn{runner: r, conn: conn}
 	t.held, t.cancel = context.WithCancelCause(ctx)
-	t.heartbeat = pgsession.StartHeartbeat("the setup's lock", conn.Ping)
+	t.heartbeat = pgsession.StartHeartbeat("the setup's lock", pgsession.IdleLimit, conn.Ping)
 	t.heartbeat.OnLoss(t.cancel)
 	return t, nil
 }
