@@ -6,13 +6,14 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
+	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // track gives the outbox a position and a progress row in polling mode.
 func (r *rig) track(t *testing.T) {
 	t.Helper()
-	setup := polling.Setup{
+	setup := ddl.Setup{
 		Name: r.config.Replication.Slot, Progress: polling.DefaultProgress, Position: polling.DefaultPosition,
 		Tables: []string{"public.outbox"}, Role: r.role,
 	}
