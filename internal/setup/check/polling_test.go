@@ -47,7 +47,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 func TestProgressTableThatMayNotBeRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
-	r.db.Exec(t, "CREATE TABLE outbox_relay (name text, outbox regclass, mode text, fresh boolean)")
+	r.db.Exec(t, "CREATE TABLE outbox_relay (name text, outbox regclass, mode text, fresh boolean, version bigint)")
 	f := worst(t, r.run(t), "postgresql.mode")
 	if f.Level != check.Error {
 		t.Fatalf("a start would fail, but: %+v", f)
