@@ -18,7 +18,7 @@ func TestReplacedSlotIsNoticedWithoutPositionColumn(t *testing.T) {
 	t.Parallel()
 	const reason = "another program recreated, advanced or read the slot"
 	r := withoutPosition(t)
-	r.SetUp()
+	r.SetUp("-slot.create")
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.StartWriting()
 	r.AwaitDelivery()
@@ -52,7 +52,7 @@ func TestReplacedSlotIsNoticedWithoutPositionColumn(t *testing.T) {
 func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.SetUp()
+	r.SetUp("-slot.create")
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.stopRelay()
 	r.Exec(`ALTER ROLE outbox_relay SET default_transaction_read_only = on`)
@@ -69,7 +69,7 @@ func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 func TestSnapshotIsRepeatedAfterItsMarkerWasDropped(t *testing.T) {
 	t.Parallel()
 	for record, prepare := range map[string]func(*rig){
-		"progress row":        func(r *rig) { r.SetUp() },
+		"progress row":        func(r *rig) { r.SetUp("-slot.create") },
 		"publication comment": func(r *rig) { r.Exec(`ALTER PUBLICATION outbox_relay OWNER TO outbox_relay`) },
 	} {
 		t.Run(record, func(t *testing.T) {

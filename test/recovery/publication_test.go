@@ -63,7 +63,7 @@ func TestRequiredColumnIsUnpublishedForAWhile(t *testing.T) {
 func TestUndecodableSlotStopsRelayWithoutPositionColumn(t *testing.T) {
 	t.Parallel()
 	r := &rig{Deployment: deployment.New(t, deployment.Config{Server: pgserver.Config{Major: oldestMajor}, FakeKafka: true}), t: t}
-	r.SetUp()
+	r.SetUp("-slot.create")
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.stopRelay()
 	r.Exec(r.InsertSQL())

@@ -20,7 +20,7 @@ func (r *rig) replaceSlot() {
 func TestSlotReplacedDuringSnapshotIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.SetUp()
+	r.SetUp("-slot.create")
 	r.Exec(`GRANT SELECT ON outbox TO outbox_relay; ` + r.InsertSQL())
 	gate := r.Connect()
 	_, err := gate.Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
@@ -35,7 +35,7 @@ func TestSlotReplacedDuringSnapshotIsNoticed(t *testing.T) {
 func TestSlotReplacedAfterManualRecoveryIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := withoutPosition(t)
-	r.SetUp()
+	r.SetUp("-slot.create")
 	r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.stopRelay()

@@ -22,7 +22,7 @@ func inBothSetups(t *testing.T, test func(*testing.T, *rig)) {
 	t.Run("without a position column", func(t *testing.T) {
 		t.Parallel()
 		r := withoutPosition(t)
-		r.SetUp()
+		r.SetUp("-slot.create")
 		r.relay = r.Relay("-slot.create").Streaming(t)
 		r.StartWriting()
 		test(t, r)
