@@ -92,7 +92,7 @@ func TestOutboxExcludedByExcept(t *testing.T) {
 func TestRecoverySendsRowsHiddenByExcept(t *testing.T) {
 	t.Parallel()
 	r := newRigOn(t, pgtest.SharedSince(t, 19), outboxTable, `CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
-	r.launch(t, "-setup", "-slot.recover").MustEnd(t, 0)
+	r.launch(t, "-setup", "-slot.recover", "-slot.create").MustEnd(t, 0)
 	p := r.stream(t, "-slot.create")
 	r.insert(t, "r1")
 	awaitTrue(t, r.db.DSN, "the first row is checkpointed", `SELECT max(done) = (SELECT max(position) FROM outbox) FROM outbox_relay`)
