@@ -26,7 +26,13 @@ func TestNamedTestsExist(t *testing.T) {
 		}
 		for _, m := range testName.FindAllStringSubmatch(text, -1) {
 			folder, name := m[1], m[2]+m[3]
-			if !slices.ContainsFunc(there[name], func(dir string) bool { return strings.HasSuffix(dir, "/"+folder) || folder == "" }) {
+			dirs := there[name]
+			for test := range there {
+				if m[3] != "" && strings.HasPrefix(test, name) { // -run takes a pattern
+					dirs = there[test]
+				}
+			}
+			if !slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasSuffix(dir, "/"+folder) || folder == "" }) {
 				t.Errorf("%s names the test %s, which does not exist there", d.path, strings.Trim(m[0], "`"))
 			}
 		}

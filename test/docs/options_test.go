@@ -100,7 +100,7 @@ var (
 // foreign are options of other programs that documents mention.
 var foreign = map[string]bool{
 	"-c": true, "-name": true, "-pooler": true, "-trimpath": true, "-race": true, "-run": true, "-update": true, "-args": true, "-bench": true,
-	"-test": true, "-programs": true, "-read-only": true, "-shapes": true, "-write": true,
+	"-count": true, "-test": true, "-programs": true, "-read-only": true, "-shapes": true, "-write": true,
 }
 
 // TestMentionedOptionsExist looks up every option that a document mentions in passing.

@@ -73,6 +73,9 @@ func isSQL(b block) bool {
 	return b.language == "sql" || b.language == "" && statement.MatchString(b.text)
 }
 
+// ownTransaction matches the statements with which a block would commit the test's transaction.
+var ownTransaction = regexp.MustCompile(`(?m)^(BEGIN|COMMIT);$`)
+
 // rolledBack runs statements and takes everything back.
 func rolledBack(t testing.TB, conn *pgx.Conn, sql string) (err error) {
 	t.Helper()
@@ -92,6 +95,6 @@ func rolledBack(t testing.TB, conn *pgx.Conn, sql string) (err error) {
 			}
 		}
 	}
-	_, err = conn.Exec(ctx, sql)
+	_, err = conn.Exec(ctx, ownTransaction.ReplaceAllString(sql, ""))
 	return err
 }
