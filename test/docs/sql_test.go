@@ -18,7 +18,7 @@ import (
 // around is what the documents' SQL takes for granted beside the tables of the pattern: the roles of others.
 const around = `
 	CREATE ROLE shop_owner; CREATE ROLE outbox_pruner; CREATE ROLE debezium LOGIN REPLICATION;
-	CREATE ROLE rds_replication;
+	CREATE ROLE rds_replication; CREATE ROLE outbox_relay;
 	CREATE PUBLICATION outbox_relay FOR TABLE outbox;
 `
 
@@ -26,6 +26,7 @@ const around = `
 var makes = map[string]string{
 	"CREATE TABLE outbox ":             "DROP TABLE outbox CASCADE",
 	`CREATE ROLE "outbox_pruner"`:      "DROP ROLE outbox_pruner",
+	"CREATE ROLE outbox_relay ":        "DROP ROLE outbox_relay",
 	"CREATE PUBLICATION outbox_relay ": "DROP PUBLICATION outbox_relay",
 }
 
