@@ -40,34 +40,33 @@ RACE ?=
 GO_TEST ?= $(GO) test
 
 # make check has vetted the tests. Those with servers mostly wait, so more of them run at once than there are cores.
+# But each keeps servers and writers busy while it waits, so more than this slows all of them down.
 TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO_TEST) -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) -parallel $(TESTS_AT_ONCE) $(ARGS)
-PACKAGES_AT_ONCE ?= $$(($$(getconf _NPROCESSORS_ONLN) + 1))
+PACKAGES_AT_ONCE ?= $$(getconf _NPROCESSORS_ONLN)
 TESTS_AT_ONCE    ?= 6
 
-# The slow tier has whole suites, and the single tests that test/slow.txt lists. The longest packages begin first.
-SLOW_SUITES := ./test/compat/... ./test/upgrade ./test/deploy
-SLOW_TESTS  := '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' test/slow.txt))$$'
-SLOW_OWNERS := $(sort $(shell awk '/^\./ { print $$1 }' test/slow.txt))
-PRODUCT      = ./router/kafka $$($(GO) list ./... | grep -v /test/)
-SUITES       = ./test/recovery ./test/e2e ./test/exactlyonce ./test/database $$($(GO) list ./test/... | grep -vxF "$$($(GO) list $(SLOW_SUITES))")
+# The quick tier has the product's packages and the tests that test/quick.txt lists. The longest packages begin first.
+PRODUCT      = ./router/kafka ./internal/pruner/prune $$($(GO) list ./... | grep -v /test/)
+QUICK_TESTS  = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' test/quick.txt))$$'
+QUICK_SUITES = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' test/quick.txt)
+SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./test/upgrade ./test/deploy ./test/...
 
 # The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
 .PHONY: test
 test: tools ## Test every feature against real servers; RACE=1 adds the race detector
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
-	$(TEST) -skip $(SLOW_TESTS) $(if $(RACE),-race) $(PRODUCT)
-	$(TEST) -skip $(SLOW_TESTS) -count=1 $(SUITES)
+	$(TEST) $(if $(RACE),-race) $(PRODUCT)
+	$(TEST) -count=1 -run $(QUICK_TESTS) $(QUICK_SUITES)
 
 .PHONY: test-slow
 test-slow: tools ## Run only the tests that make test leaves out
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
-	$(TEST) -count=1 -run $(SLOW_TESTS) $(SLOW_OWNERS)
-	$(TEST) -count=1 $(SLOW_SUITES)
+	$(TEST) -count=1 -skip $(QUICK_TESTS) $(SUITES)
 	cd test/deploy/lint && $(TEST) ./... # a module of its own
 	cd test/libraries && $(TEST) ./... # a module of its own
 
 .PHONY: test-all
-test-all: test test-slow ## Also test with the real Debezium, earlier releases, packages and long faults
+test-all: test test-slow ## Run all tests, also those with the real Debezium, earlier releases and packages
 
 .PHONY: docs
 docs: ## Regenerate the generated parts of docs/ and deploy/

@@ -12,10 +12,10 @@ import (
 
 const root = "../.."
 
-// make test skips a slow test's name in every package, and make test-slow runs it only in the listed ones.
+// make test-slow skips a quick test's name in every suite, and make test runs it only in the listed ones.
 func TestEachTestBelongsToATier(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(filepath.Join(root, "test", "slow.txt"))
+	list, err := os.ReadFile(filepath.Join(root, "test", "quick.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,28 +26,25 @@ func TestEachTestBelongsToATier(t *testing.T) {
 			continue
 		}
 		if len(fields) != 2 || !strings.HasPrefix(line, "./") {
-			t.Fatalf("test/slow.txt: %q is not a package and a test", line)
+			t.Fatalf("test/quick.txt: %q is not a suite and a test", line)
 		}
 		listed[fields[1]] = append(listed[fields[1]], fields[0])
 	}
 	declared := declaredTests(t)
 	for name, packages := range listed {
 		if want := slices.Sorted(slices.Values(declared[name])); !slices.Equal(slices.Sorted(slices.Values(packages)), want) {
-			t.Errorf("test/slow.txt lists %s in %v, but the packages with that test are %v", name, packages, want)
+			t.Errorf("test/quick.txt lists %s in %v, but the suites with that test are %v", name, packages, want)
 		}
 	}
 }
 
 var testDeclaration = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 
-// declaredTests returns the packages that have a test, by its name.
+// declaredTests returns the suites that have a test, by its name.
 func declaredTests(t *testing.T) map[string][]string {
 	t.Helper()
 	declared := map[string][]string{}
-	err := fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, err error) error {
-		if path == ".git" && entry.IsDir() {
-			return fs.SkipDir
-		}
+	err := fs.WalkDir(os.DirFS(root), "test", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}
