@@ -96,7 +96,7 @@ func TestUnsentBytesAreDiscarded(t *testing.T) {
 	}
 }
 
-// Readiness grants a retry some time. The timeout of a request must not start that anew.
+// Readiness grants a retry some time. The timeout of a request must not restart that period.
 func TestRetryingSinceCoversTheUnansweredRequest(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
