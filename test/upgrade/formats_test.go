@@ -48,16 +48,22 @@ func TestUpgradeKeepsDurableProgressState(t *testing.T) {
 			d.stop(t, relay)
 		}
 		poll(old)
-		d.Exec(t, `UPDATE outbox_relay SET state = state::jsonb || '{"renumbered": 7, "shared_up_to": 3, "bypassed": true}'`)
+		// After so short a run, the release may not have stored first_oid yet.
+		d.Exec(t, `UPDATE outbox_relay SET state = jsonb_build_object('first_oid', 'outbox'::regclass::oid::bigint) || state::jsonb ||
+			'{"renumbered": 7, "shared_up_to": 3, "bypassed": true}'`)
 		before := pgtest.Lines(t, d.DB, durable)
 		poll(next)
 		if after := pgtest.Lines(t, d.DB, durable); len(before) != 7 || !slices.Equal(before, after) {
-			t.Errorf("the state was %q, and is %q", before, after)
+			t.Fatalf("the state was %q, and is %q", before, after)
 		}
 
 		d.Exec(t, `UPDATE outbox_relay SET state = state::jsonb || '{"repaired": true}'`)
 		poll(next)
 		d.awaitTrue(t, `EXISTS (SELECT FROM outbox_relay WHERE (state::jsonb->'shared_up_to')::bigint > 3 AND state::jsonb->'repaired' IS NULL)`)
+		// The state has now been rewritten for certain. shared_up_to sorts last.
+		if after := pgtest.Lines(t, d.DB, durable); len(after) != 7 || !slices.Equal(before[:6], after[:6]) {
+			t.Errorf("the state was %q, and after the repair is %q", before, after)
+		}
 		d.requireDelivered(t)
 	})
 }
