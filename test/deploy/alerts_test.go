@@ -76,7 +76,7 @@ func TestAlertsFire(t *testing.T) {
 	t.Parallel()
 	promtool := promtest.Tool(t, "promtool")
 	succeed(t, promtool, "check", "rules", filepath.Join(root, alertsFile))
-	out := succeed(t, promtool, "test", "rules", filepath.Join(root, "deploy/prometheus/alerts_test.yml"))
+	out := runIn(t, root, nil, promtool, "test", "rules", "deploy/prometheus/alerts_test.yml") // CPU-bound, so without a deadline
 	if !strings.Contains(out, "SUCCESS") {
 		t.Errorf("promtool says\n%s", out)
 	}

@@ -198,7 +198,7 @@ func TestEachOutageRaisesAnAlertUntilItEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			text := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 30s\ntests:\n%s", rules, scenario.promtoolTest(name))
-			succeed(t, promtool, "test", "rules", writeFile(t, filepath.Join(t.TempDir(), "test.yml"), text))
+			runIn(t, root, nil, promtool, "test", "rules", writeFile(t, filepath.Join(t.TempDir(), "test.yml"), text))
 		})
 	}
 }
