@@ -44,6 +44,11 @@ func Check(ctx context.Context, cfg Config) report.Report {
 	}
 	if err := r.transact(ctx, r.checkWritable); err != nil {
 		found.fail(checkPrivileges, err)
+		for _, s := range r.passes {
+			if s.err != nil { // a pass would stop there first
+				s.addFindings(&found)
+			}
+		}
 		return found.Report
 	}
 	if err := r.collectEvidence(ctx); err != nil {

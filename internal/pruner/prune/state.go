@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
@@ -66,10 +67,18 @@ func (s *pass) stateError(do string, err error) error {
 		return replication.Configuration.Problem("state", "%w", repair.SQL(
 			fmt.Errorf("%w; set -state.table, run outbox-relay with -setup, or create the table", err),
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
+	case isRowSecurity(err):
+		return replication.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))
 	case hasCode(err, "42501"): // insufficient_privilege
 		return replication.Configuration.Problem("state", "%w", repair.SQL(err, grants...))
 	}
 	return err
+}
+
+// isRowSecurity tells row-level security from a missing privilege, which has the same SQLSTATE.
+func isRowSecurity(err error) bool {
+	pg, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pg.Code == "42501" && (pg.Routine == "check_enable_rls" || pg.Routine == "ExecWithCheckOptions")
 }
 
 // isLocked reports that a lock was not to be had in time (lock_not_available).
