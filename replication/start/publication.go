@@ -129,7 +129,8 @@ func commentSQL(publication, text string) string {
 
 // NoInserts refuses a publication that publishes no new row.
 func NoInserts(publication string) error {
-	return configured("publication_shape", fmt.Errorf("publication %q does not publish inserts", publication), repair.PublishOnlyInserts(publication))
+	return configured("publication_shape",
+		fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication), repair.PublishOnlyInserts(publication))
 }
 
 // republish are the statements that take a table's row filter and column list away, and

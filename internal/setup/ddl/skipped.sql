@@ -10,7 +10,7 @@ BEGIN
     IF FOUND THEN
         SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p
             LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = target
-            WHERE setup.streams AND $publications AND (r.oid IS NOT NULL OR EXISTS (SELECT FROM pg_publication_tables t
+            WHERE setup.streams AND $publications AND p.pubinsert AND (r.oid IS NOT NULL OR EXISTS (SELECT FROM pg_publication_tables t
                 WHERE t.pubname = p.pubname AND ARRAY[t.schemaname, t.tablename]::text[] = parse_ident(outbox_name)));
         EXECUTE format('SELECT count(*) FROM %s t WHERE t.%I <= $1 AND ($2 IS NULL OR age(t.xmin) > $2)', target, $attribute)
             INTO older USING setup.done, published_for;

@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // needsPublishing reports whether the existing publication lacks a table or one of its children.
@@ -77,7 +78,7 @@ func (p *planner) planPublication() {
 		return
 	case p.publication != nil:
 		if !p.publication.Inserts {
-			p.needsOperator(fmt.Errorf("publication %s does not publish inserts", name), repair.PublishOnlyInserts(name))
+			p.addProblem(start.NoInserts(name))
 		}
 		return
 	case p.slot.State == dbstate.SlotUsable:
