@@ -39,6 +39,11 @@ func accessStates() []state {
 		{name: "row-level security on the progress table", history: setUp, damage: []string{progressRLS}, exit: 2, says: []string{"row-level security"}, complete: true},
 		{name: "row-level security on the progress table, checked", history: setUp, damage: []string{progressRLS}, checkFirst: true,
 			says: []string{"row-level security"}, complete: true},
+		{name: "row-level security on the pruner's table", history: setUp, damage: []string{`ALTER TABLE outbox_pruner ENABLE ROW LEVEL SECURITY`},
+			exit: 2, says: []string{"DISABLE ROW LEVEL SECURITY"}, complete: true},
+		{name: "publication without inserts", sql: []string{
+			plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'truncate')`, createSlot,
+		}, exit: 2, says: []string{"1 existing rows"}},
 		{name: "cached position", sql: []string{plainOutbox, identity + " (CACHE 20)"}, says: []string{"slot recovery is off", "caches"}},
 		{name: "position with an increment, polled", sql: []string{plainOutbox, identity + " (INCREMENT 50)"}, options: []string{polling},
 			exit: 2, says: []string{"increments by 50"}},

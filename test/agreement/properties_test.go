@@ -43,7 +43,9 @@ func (w *world) verify() {
 		}
 		if result.works {
 			w.verifyDelivery(running)
-			w.verifyPruner(promised)
+			if !prediction.lacksCheckpoint() || promised {
+				w.verifyPruner(promised)
+			}
 			if w.finally != nil {
 				w.finally(w)
 			}
@@ -171,6 +173,14 @@ func (r *report) warnsAboutWAL() bool {
 
 const unprotected = "the relay would stream, but is not protected against a lost or replaced slot: "
 
+// lacksCheckpoint reports a warning that slot recovery cannot record progress. A pruner then waits
+// for the relay, which its -check does not do.
+func (r *report) lacksCheckpoint() bool {
+	return slices.ContainsFunc(r.Checks, func(f finding) bool {
+		return strings.HasPrefix(f.Message, unprotected) && (f.Check == "postgresql.failover" || !strings.Contains(f.Message, "read_only"))
+	})
+}
+
 // keepsPolling begins the one kind of error with which the relay delivers: it cannot reach the mode that was asked for.
 const keepsPolling = "the relay would keep polling instead of switching to replication: "
 
@@ -275,6 +285,9 @@ func (w *world) compare(program string, prediction report, result outcome) {
 func (w *world) repair(r report) (promised bool) {
 	var done []string
 	for _, f := range r.errors() {
+		if f.Repair == "" && strings.Contains(f.Message, "with outbox-relay -setup") { // the pruner does not know the relay's options
+			f.Repair = w.setupCommand()
+		}
 		if f.Repair == "" || slices.Contains(done, f.Repair) {
 			continue
 		}
@@ -330,7 +343,7 @@ func (w *world) words(command string) []string {
 	return strings.Split(strings.TrimSpace(out), "\n")
 }
 
-var printedSQL = regexp.MustCompile(`run:\n((?:\t.*;\n)+)`)
+var printedSQL = regexp.MustCompile(`:\n((?:\t.*;\n)+)`)
 
 func (w *world) runPrintedSQL(out string) {
 	for _, match := range printedSQL.FindAllStringSubmatch(out, -1) {
@@ -393,23 +406,36 @@ func (w *world) prune() (result outcome) {
 	return result
 }
 
-// verifyPruner compares the pruner with its -check. After a successful -setup, it must delete a delivered row of each outbox.
+// verifyPruner compares the pruner with its -check, and follows its repairs. After a successful -setup, it must delete a delivered row of each outbox.
 func (w *world) verifyPruner(promised bool) {
-	prediction, result := w.check("outbox-pruner", w.prunerArgs()...), w.prune()
-	w.compare("pruner", prediction, result)
+	for round := 0; ; round++ {
+		prediction, result := w.check("outbox-pruner", w.prunerArgs()...), w.prune()
+		// A pass that has nothing to delete yet does not meet the rejection of its DELETE.
+		if early := result.works && prediction.ExitCode != 0 && strings.Contains(prediction.output, "no replica identity"); early {
+			result.works = false
+		} else {
+			w.compare("pruner", prediction, result)
+		}
+		if result.works {
+			break
+		}
+		if promised || round == maxRounds {
+			w.t.Fatalf("the pruner does not work after %d rounds of repairs (-setup exited with 0: %t): %s", round, promised, result.cause)
+		}
+		w.repair(prediction)
+	}
 	if !promised {
 		return
 	}
 	// Older rows may lack a proof, and the newest one stays.
 	events := w.write("postgres")
 	wait.Until(w.t, timeout, "the pruner deletes", func(context.Context) error {
-		if !result.works {
-			w.t.Fatalf("-setup exited with 0, but the pruner does not work: %s", result.cause)
-		}
 		for i, table := range w.tables {
 			if w.holds(fmt.Sprintf(`SELECT count(*) > 0 FROM %s WHERE payload = '%d'`, table, events[i])) {
 				w.write("postgres")
-				result = w.prune()
+				if result := w.prune(); !result.works {
+					w.t.Fatalf("a later pass fails: %s", result.cause)
+				}
 				return fmt.Errorf("%s still has event %d", table, events[i])
 			}
 		}
