@@ -398,7 +398,7 @@ func (w *world) prune() (result outcome) {
 	wait.Until(w.t, timeout, "a pass is not interrupted", func(context.Context) error {
 		out, code := w.run("", append([]string{"outbox-pruner", "-once"}, w.prunerArgs()...)...)
 		result = outcome{works: code == 0, code: code, cause: loggedErrors(out)}
-		if code == 1 && strings.Contains(result.cause, "changed during the pass") {
+		if code == 1 && strings.Contains(result.cause, "during the pass") {
 			return errors.New(result.cause)
 		}
 		return nil

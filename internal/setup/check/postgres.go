@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -58,6 +59,8 @@ func (n *notes) postgres(ctx context.Context) {
 		n.stopsFirst(err)
 	case action == source.RequireSetup:
 		n.moveFirst(func(f Finding) bool { return f.Level == Error && runsSetup(f) })
+	case action == source.CheckFirstStart && gravest(n.found) == daemon.Human: // it judges the slot before it polls
+		n.moveFirst(func(f Finding) bool { return f.Level == Error && f.Check != n.side+"polling" })
 	}
 	n.stuckPolling()
 }
