@@ -38,7 +38,7 @@ func (w *world) verify() {
 		running := w.launch()
 		result := w.observe(running, &prediction)
 		undecodable := result.code == 3 && prediction.warnsAboutWAL() && strings.Contains(result.cause, "the slot cannot decode them")
-		if !undecodable {
+		if !undecodable && !bothNames.MatchString(result.cause) {
 			w.compare("relay", prediction, result)
 		}
 		if result.works {
@@ -165,7 +165,7 @@ func (r *report) explains(text string) bool {
 	})
 }
 
-// warnsAboutWAL reports the one failure that -check can only warn about. Whether rows were written
+// warnsAboutWAL reports a failure that -check can only warn about. Whether rows were written
 // while the publication was missing shows only when the slot is read.
 func (r *report) warnsAboutWAL() bool {
 	return r.ExitCode == 0 && strings.Contains(r.output, "the relay will exit with code 3 at the first of them")
@@ -241,6 +241,8 @@ func (w *world) observe(running *proctest.Relay, prediction *report) (result out
 				return nil
 			}
 			return errors.New("it polls, and has not logged the predicted obstacle")
+		case status != http.StatusOK && bothNames.MatchString(result.cause):
+			return nil
 		case status != http.StatusOK:
 			return errors.New("it is not ready: " + result.cause)
 		case probes == nil:
@@ -307,6 +309,9 @@ func (w *world) repair(r report) (promised bool) {
 	return promised
 }
 
+// bothNames is the relay's advice for rows that are already in the slot under a partition's name, which -check cannot see.
+var bothNames = regexp.MustCompile(`outbox table (\S+) has rows .* of its partition (\S+), .* restart with both names`)
+
 var startOnce = regexp.MustCompile(`once with:\n\t(.*)`)
 
 // followRelay does what /readyz or the relay's last error says, and reports whether that was a -setup that exited with 0.
@@ -314,6 +319,9 @@ func (w *world) followRelay(advice string) (promised bool) {
 	fmt.Fprintln(&w.printed, "the relay's advice:", advice)
 	w.awaitIdleSlot()
 	w.runPrintedSQL(advice + "\n")
+	if names := bothNames.FindStringSubmatch(advice); names != nil {
+		w.args = append(w.args, "-table.include.list", names[1]+","+names[2])
+	}
 	if options := startOnce.FindStringSubmatch(advice); options != nil {
 		w.args = append(w.args, w.words(options[1])...)
 	}
