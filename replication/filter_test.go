@@ -133,7 +133,8 @@ func TestSlowPatternStillMatches(t *testing.T) {
 func TestParseName(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]replication.Name{
-		"outbox": {"public", "outbox"}, "shop.outbox": {"shop", "outbox"}, ` shop.Outbox `: {"shop", "Outbox"}, `"a.b".c`: {"a.b", "c"}, `a."b.c"`: {"a", "b.c"},
+		"outbox": {Schema: "public", Table: "outbox"}, "shop.outbox": {Schema: "shop", Table: "outbox"},
+		` shop.Outbox `: {Schema: "shop", Table: "Outbox"}, `"a.b".c`: {Schema: "a.b", Table: "c"}, `a."b.c"`: {Schema: "a", Table: "b.c"},
 		"": {}, ".": {}, "a.": {}, ".a": {}, "a.b.c": {}, `"a`: {}, `"a"b`: {}, `""`: {},
 	} {
 		got, err := replication.ParseName(text)
