@@ -9,12 +9,21 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 )
 
+// stampingRole also has the optional privilege with which a pass recognizes its slot. Without it, a pass fails
+// if another test's checkpoint moves the slot's restart_lsn.
+func (r *rig) stampingRole() (name string, change func(*prune.Config)) {
+	r.t.Helper()
+	name, change = r.role()
+	r.exec(`GRANT EXECUTE ON FUNCTION pg_stat_reset_replication_slot(text) TO ` + name)
+	return name, change
+}
+
 func TestCheckPredictsDeleteWithoutReplicaIdentity(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, tableDDL)
 	r.exec(`ALTER TABLE outbox REPLICA IDENTITY NOTHING; CREATE PUBLICATION replica FOR ALL TABLES`)
 	r.createSlot(r.slot)
-	_, role := r.role()
+	_, role := r.stampingRole()
 	checked := prune.Check(r.ctx(), r.config(role))
 	stop := r.follow()
 	first := r.pass(role)
@@ -40,10 +49,13 @@ func TestCheckPredictsReadOnlyTransactions(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, tableDDL)
 	r.createSlot(r.slot)
-	name, role := r.role()
+	name, role := r.stampingRole()
 	r.exec(`ALTER ROLE ` + name + ` SET default_transaction_read_only = on`)
 	checked := prune.Check(r.ctx(), r.config(role))
-	if err := r.pass(role); err == nil || checked.ExitCode != daemon.Code(err) {
+	stop := r.follow()
+	err := r.pass(role)
+	stop()
+	if err == nil || checked.ExitCode != daemon.Code(err) {
 		t.Fatalf("the check ends with %d, and a pass with %d: %v", checked.ExitCode, daemon.Code(err), err)
 	}
 	for _, finding := range checked.Checks {
