@@ -59,7 +59,7 @@ func TestBacklogOfAStream(t *testing.T) {
 	first := r.start(t)
 	first.streaming(t)
 	first.stop(t)
-	r.db.Exec(t, `INSERT INTO outbox SELECT gen_random_uuid(), 'all', 'k', 'T', jsonb_build_object('pad', (SELECT string_agg(md5((i*1000+j)::text), '') FROM generate_series(1, 1000) j)) FROM generate_series(1, 1200) i`)
+	r.db.Exec(t, `INSERT INTO outbox SELECT gen_random_uuid(), 'all', 'k', 'T', jsonb_build_object('pad', (SELECT string_agg(md5((i*1000+j)::text), '') FROM generate_series(1, 1000) j)) FROM generate_series(1, 1500) i`)
 	startBroker := r.later(t)
 	second := r.start(t)
 	p := second.status(t, "it is behind", func(p health.Status) bool { return p.Progress != nil })
@@ -68,7 +68,7 @@ func TestBacklogOfAStream(t *testing.T) {
 	}
 	startBroker()
 	second.status(t, "it has caught up", func(p health.Status) bool { return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected })
-	if n := second.count(t, "outbox_relay_events_total"); n != 1200 {
+	if n := second.count(t, "outbox_relay_events_total"); n != 1500 {
 		t.Errorf("%v events", n)
 	}
 	second.stop(t)
