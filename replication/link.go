@@ -107,6 +107,7 @@ func (l *Link) Stream(sql *pgx.Conn, start Position, _ time.Duration, standbyBeh
 		start:         start,
 		sql:           sql,
 		server:        l.walsender.server,
+		gate:          gate{function: l.walsender.snapshotOID},
 		contact:       contact{probeSQL: probeSQL(l.cfg.Slot, l.pid), probedAt: l.walsender.server.clock.local, paused: true},
 		lease:         l.lease,
 		ledger:        ledger{confirmed: start.Last},

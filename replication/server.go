@@ -36,12 +36,13 @@ type walsender struct {
 	server      serverState
 	application string        // as the server has it, which may be truncated or changed by a proxy
 	timeout     time.Duration // wal_sender_timeout; 0 is none
+	snapshotOID uint32        // of the function pg_current_snapshot
 }
 
 // walsenderSQL sets wal_sender_timeout for the session, so that a reload cannot change it. It keeps a
 // value that was set for the role, the database or the connection, and a shorter one of the server.
 var walsenderSQL = fmt.Sprintf(`SELECT %[1]s, pg_catalog.current_setting('application_name'), timeout,
-		pg_catalog.set_config('wal_sender_timeout', timeout, false)
+		'pg_catalog.pg_current_snapshot()'::pg_catalog.regprocedure::pg_catalog.oid, pg_catalog.set_config('wal_sender_timeout', timeout, false)
 	FROM (SELECT CASE WHEN source IN ('database', 'user', 'database user', 'client', 'session') OR setting::int BETWEEN 1 AND %[2]d
 		THEN setting ELSE '%[2]d' END FROM pg_catalog.pg_settings WHERE name = 'wal_sender_timeout') chosen (timeout)`,
 	serverStateSQL, senderTimeout.Milliseconds())
@@ -54,8 +55,14 @@ func (l *Link) configureWalsender(ctx context.Context) (walsender, error) {
 		return walsender{}, err
 	}
 	server, rest, stateErr := parseServerState(row, began)
-	millis, err := strconv.Atoi(string(rest[1]))
-	return walsender{server: server, application: string(rest[0]), timeout: time.Duration(millis) * time.Millisecond}, errors.Join(stateErr, err)
+	millis, timeoutErr := strconv.Atoi(string(rest[1]))
+	oid, oidErr := strconv.ParseUint(string(rest[2]), 10, 32)
+	return walsender{
+		server:      server,
+		application: string(rest[0]),
+		timeout:     time.Duration(millis) * time.Millisecond,
+		snapshotOID: uint32(oid),
+	}, errors.Join(stateErr, timeoutErr, oidErr)
 }
 
 var errOtherServer = errors.New("the SQL connection reaches another server than the replication connection; " +

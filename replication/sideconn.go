@@ -127,12 +127,28 @@ func (s *Stream) queryRow(ctx context.Context, sql string) (row [][]byte, began 
 		if row, err = s.execute(ctx, sql); err == nil || !s.sql.IsClosed() {
 			break
 		}
-		s.closeSQL()
-		if pgconn.Timeout(err) {
-			s.redial.failed(err)
-		}
+		s.dropSQL(err)
 	}
 	return row, began, err
+}
+
+// call is pgsession.Call on the connection, which must exist.
+func (s *Stream) call(ctx context.Context, function uint32) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	result, err := pgsession.Call(ctx, s.sql.PgConn(), function)
+	if s.sql.IsClosed() {
+		s.dropSQL(err)
+	}
+	return result, err
+}
+
+// dropSQL discards a connection that an error has closed. After a timeout, the next query does not wait for a new one.
+func (s *Stream) dropSQL(err error) {
+	s.closeSQL()
+	if pgconn.Timeout(err) {
+		s.redial.failed(err)
+	}
 }
 
 func (s *Stream) execute(ctx context.Context, sql string) ([][]byte, error) {

@@ -30,10 +30,7 @@ const (
 	holdLinger = time.Second
 )
 
-const (
-	snapshotSQL       = `SELECT pg_catalog.pg_current_snapshot()`
-	serverSnapshotSQL = `SELECT ` + serverStateSQL + `, pg_catalog.pg_current_snapshot()`
-)
+const serverSnapshotSQL = `SELECT ` + serverStateSQL + `, pg_catalog.pg_current_snapshot()`
 
 var (
 	errStoppedWhileHolding = errors.New("the stream was stopped while a transaction was not visible, and cannot continue")
@@ -43,6 +40,7 @@ var (
 
 // gate is the state of the visibility check.
 type gate struct {
+	function  uint32 // the oid of pg_current_snapshot
 	begin     []byte // a Begin message that the decoder has not seen yet
 	abandoned bool   // Run was stopped while it held a message
 
@@ -115,29 +113,36 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 	}
 }
 
-// takeSnapshot replaces the snapshot. A quick check saves the server some work, but is possible only
-// on a connection that has its own backend, on a server that is known to be the stream's.
+// takeSnapshot replaces the snapshot.
 func (s *Stream) takeSnapshot(ctx context.Context, quick bool) error {
 	g := &s.gate
 	if g.err != nil && time.Since(g.checkedAt) < checkRetryInterval {
 		return g.err
 	}
-	var row [][]byte
-	var err error
-	if quick = quick && s.sql != nil && s.sql == s.sameServer && pgsession.Direct(s.sql.PgConn()); quick {
-		row, _, err = s.queryRow(ctx, snapshotSQL)
-	}
-	if !quick || err == nil && s.sql != s.sameServer { // or the connection was replaced meanwhile
-		row, err = s.queryServer(ctx, serverSnapshotSQL)
-	}
+	text, err := s.readSnapshot(ctx, quick)
 	if err == nil {
-		err = g.snapshot.Parse(row[0])
+		err = g.snapshot.Parse(text)
 	}
 	g.checkedAt, g.err = time.Now(), err
 	if err == nil && g.unchecked && !s.server.standbys.Include(s.application) {
 		s.reportUnchecked(nil)
 	}
 	return err
+}
+
+// readSnapshot returns the text of a snapshot. A quick check saves the server some work, but is possible only
+// on a connection that has its own backend, on a server that is known to be the stream's.
+func (s *Stream) readSnapshot(ctx context.Context, quick bool) ([]byte, error) {
+	if quick && s.sql != nil && s.sql == s.sameServer && pgsession.Direct(s.sql.PgConn()) {
+		if text, err := s.call(ctx, s.gate.function); err == nil {
+			return text, nil
+		}
+	}
+	row, err := s.queryServer(ctx, serverSnapshotSQL)
+	if err != nil {
+		return nil, err
+	}
+	return row[0], nil
 }
 
 func (s *Stream) reportHold(committed time.Time, reason error) {
