@@ -52,21 +52,23 @@ QUICK_SUITES = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' test/quick.txt)
 SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./test/upgrade ./test/deploy ./test/...
 
 # The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
+# A failure does not stop the later commands, so that one run reports all of them.
 .PHONY: test
 test: tools ## Test every feature against real servers; RACE=1 adds the race detector
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
-	$(TEST) $(if $(RACE),-race) $(PRODUCT)
-	$(TEST) -count=1 -run $(QUICK_TESTS) $(QUICK_SUITES)
-
-.PHONY: test-slow
-test-slow: tools ## Run only the tests that make test leaves out
-	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
-	$(TEST) -count=1 -skip $(QUICK_TESTS) $(SUITES)
-	cd test/deploy/lint && $(TEST) ./... # a module of its own
-	cd test/libraries && $(TEST) ./... # a module of its own
+	@status=0; \
+	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
+	$(TEST) -count=1 -run $(QUICK_TESTS) $(QUICK_SUITES) || status=1; \
+	exit $$status
 
 .PHONY: test-all
-test-all: test test-slow ## Run all tests, also those with the real Debezium, earlier releases and packages
+test-all: tools ## Run all tests, also those with the real Debezium, earlier releases and packages
+	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
+	@status=0; \
+	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
+	$(TEST) -count=1 $(SUITES) || status=1; \
+	for module in test/deploy/lint test/libraries; do (cd $$module && $(TEST) ./...) || status=1; done; \
+	exit $$status
 
 .PHONY: docs
 docs: ## Regenerate the generated parts of docs/ and deploy/

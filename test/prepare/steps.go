@@ -42,7 +42,7 @@ func quickSteps() []step {
 	return steps
 }
 
-// slowSteps prepare make test-slow.
+// slowSteps prepare what make test-all adds.
 func slowSteps() []step {
 	steps := []step{
 		{name: "Debezium", run: find(debezium.Fetch)},
