@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
@@ -70,25 +69,6 @@ func firstAppearances(all []string) []string {
 		}
 	}
 	return out
-}
-
-// confirm tells the server a position through its own protocol, which it stores without looking.
-func confirm(t testing.TB, dsn, slot string, at pglogrepl.LSN) {
-	t.Helper()
-	ctx := wait.Context(t, patience)
-	conn, err := pgconn.Connect(ctx, dsn+"&replication=database")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(ctx)
-	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", `publication_names 'outbox_relay'`}}
-	if err := pglogrepl.StartReplication(ctx, conn, slot, 0, options); err != nil {
-		t.Fatal(err)
-	}
-	if err := pglogrepl.SendStandbyStatusUpdate(ctx, conn, pglogrepl.StandbyStatusUpdate{WALWritePosition: at}); err != nil {
-		t.Fatal(err)
-	}
-	awaitTrue(t, dsn, "the slot is there", `SELECT confirmed_flush_lsn >= '`+at.String()+`' FROM pg_replication_slots WHERE slot_name = '`+slot+`'`)
 }
 
 // TestSlotMovedByAnother advances the slot behind a relay's back. What it skipped nobody can know; it must say so.

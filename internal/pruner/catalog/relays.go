@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -18,9 +19,10 @@ import (
 // Slot is a replication slot and who reads it.
 type Slot struct {
 	start.Slot
-	stamp  string // when its statistics were last reset
-	sender string // the walsender that streams it, by process and start; empty if none is seen
-	query  string // the walsender's START_REPLICATION
+	stamp  string        // when its statistics were last reset
+	sender string        // the walsender that streams it, by process and start; empty if none is seen
+	query  string        // the walsender's START_REPLICATION
+	end    pglogrepl.LSN // of the WAL, after the slot was read
 }
 
 // stampVersion is the first server version whose statistics of a slot are sure to go with it. Before it they were
@@ -39,6 +41,16 @@ func Slots(ctx context.Context, conn *pgx.Conn, names []string) (map[string]*Slo
 	}, `SELECT slot_name::text, to_jsonb(s)::text FROM pg_catalog.pg_replication_slots s WHERE slot_name = ANY ($1)`, names)
 	if err != nil {
 		return nil, fmt.Errorf("look up the replication slots: %w", err)
+	}
+	if len(slots) == 0 { // the error should name the slot rather than a WAL function that the server rejects
+		return slots, nil
+	}
+	end, err := dbstate.WALEnd(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range slots {
+		s.end = end
 	}
 	var seen Slot
 	err = replication.EachRow(ctx, conn, []any{&name, &seen.stamp, &seen.sender, &seen.query}, func() error {
@@ -94,6 +106,9 @@ func (s *Slot) Check(name, publication, database string) error {
 	switch {
 	case err != nil:
 		return err
+	case (*dbstate.Slot)(&s.Slot).Ahead(s.end):
+		return replication.Human.Problem("slot_lost", "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
+			"Nothing is deleted; follow the instructions in the relay's log", name, pglogrepl.LSN(s.ConfirmedFlushLSN), s.end)
 	case s.Temporary:
 		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set -slot.name to a permanent slot", name)
 	case s.ConfirmedFlushLSN == 0:

@@ -86,6 +86,18 @@ func TestLostSlot(t *testing.T) {
 	r.want("1")
 }
 
+func TestSlotAheadOfTheWALProvesNothing(t *testing.T) {
+	t.Parallel()
+	r := started(t, pgtest.NewDB(t), tableDDL)
+	r.senders.close()
+	r.until(`SELECT NOT active FROM pg_replication_slots WHERE slot_name = $1`, r.slot)
+	r.db.ConfirmAhead(t, r.slot)
+	r.insert(1)
+	err := r.pass()
+	r.want("1")
+	r.refused(err, replication.Human, "the server's WAL ends at")
+}
+
 // TestAdvice does what the pruner says: a pass fails, its error ends with SQL to run, and after that rows go.
 func TestAdvice(t *testing.T) {
 	t.Parallel()

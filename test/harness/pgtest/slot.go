@@ -1,0 +1,38 @@
+package pgtest
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// ConfirmAhead confirms a slot far beyond the end of the WAL, as a client that remembers another server can.
+func (db *DB) ConfirmAhead(t testing.TB, slot string) {
+	t.Helper()
+	const ahead pglogrepl.LSN = 0xF_0000_0000
+	ctx := wait.Context(t, confirmTimeout)
+	conn, err := pgconn.Connect(ctx, db.DSN+"&replication=database")
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", `publication_names 'outbox_relay'`}}
+	if err = pglogrepl.StartReplication(ctx, conn, slot, 0, options); err == nil {
+		err = pglogrepl.SendStandbyStatusUpdate(ctx, conn, pglogrepl.StandbyStatusUpdate{WALWritePosition: ahead})
+	}
+	if err == nil {
+		_, err = pglogrepl.SendStandbyCopyDone(ctx, conn)
+	}
+	if err := errors.Join(err, conn.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	observer := db.Connect(t)
+	wait.Until(t, confirmTimeout, "slot "+slot+" is ahead and free", func(ctx context.Context) error {
+		return observer.QueryRow(ctx, `SELECT FROM pg_replication_slots WHERE slot_name = $1 AND confirmed_flush_lsn = $2::text::pg_lsn AND NOT active`,
+			slot, ahead.String()).Scan()
+	})
+}
