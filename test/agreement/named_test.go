@@ -182,6 +182,8 @@ func dumpAndRestore(options ...string) func(*world) {
 	}
 }
 
+func confirmAhead(w *world) { w.db.ConfirmAhead(w.t, w.db.Name) }
+
 func silentStates() []state {
 	const staging = `CREATE SCHEMA staging; CREATE TABLE staging.outbox (` + columns + `)`
 	listed, inApp := []string{"table.include.list=public.outbox"}, []string{"app.outbox"}
@@ -193,6 +195,9 @@ func silentStates() []state {
 		{name: "cloned tenant", options: []string{"table.include.list=t_a.outbox"}, tables: []string{"t_a.outbox", "t_b.outbox"}, history: relayed,
 			damage:  []string{`CREATE SCHEMA t_b; CREATE TABLE t_b.outbox (LIKE t_a.outbox INCLUDING ALL)`},
 			prepare: func(w *world) { w.configure("table.include.list=t_.*[.]outbox") }, checkFirst: true, complete: true},
+		{name: "slot ahead of the WAL", history: relayed, prepare: confirmAhead, checkFirst: true, says: []string{"the server's WAL ends at"}, complete: true},
+		{name: "slot ahead of the WAL, without recovery", sql: []string{plainOutbox}, history: relayed, prepare: confirmAhead,
+			exit: 2, says: []string{"replication slot"}, complete: true},
 		{name: "restored schema", options: []string{appOutbox}, tables: inApp, history: relayed, prepare: dumpAndRestore("--schema=app"),
 			exit: 2, says: []string{"replication slot"}, complete: true},
 		{name: "restored schema that the relay owns", options: []string{appOutbox}, tables: inApp, history: relayed, prepare: func(w *world) {

@@ -401,12 +401,15 @@ func (w *world) prunerArgs() []string {
 	return args
 }
 
-// prune runs one complete pass. A relay that has just started can interrupt a pass with its first checkpoint.
+const unstampedSQL = `SELECT current_setting('server_version_num')::int < 150000
+	OR EXISTS (SELECT FROM pg_stat_replication_slots WHERE slot_name = '$db' AND stats_reset IS NULL)`
+
+// prune runs one complete pass. A pruner that cannot stamp the slot does not recognize it after another state's checkpoint has moved it.
 func (w *world) prune() (result outcome) {
-	wait.Until(w.t, timeout, "a pass is not interrupted", func(context.Context) error {
+	wait.Until(w.t, timeout, "the pruner recognizes the slot", func(context.Context) error {
 		out, code := w.run("", append([]string{"outbox-pruner", "-once"}, w.prunerArgs()...)...)
 		result = outcome{works: code == 0, code: code, cause: loggedErrors(out)}
-		if code == 1 && strings.Contains(result.cause, "during the pass") {
+		if code == 1 && strings.Contains(result.cause, "may have been recreated") && w.holds(unstampedSQL) {
 			return errors.New(result.cause)
 		}
 		return nil

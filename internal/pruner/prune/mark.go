@@ -2,6 +2,8 @@ package prune
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -182,6 +184,12 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 	return nil
 }
 
+// errInterrupted is an ordinary event, such as a relay's first start, after which the next pass works.
+var errInterrupted = errors.New("changed during the pass")
+
+// sameSource reports whether both sightings are of a slot, or both of a progress row.
+func sameSource(a, b proof.Sighting) bool { return (a.Stamp == proof.Polls) == (b.Stamp == proof.Polls) }
+
 // finishMark records the goal in the ledger if the relays have reached it, and the evidence has not changed meanwhile.
 func (s *pass) finishMark(v *view, g goal) error {
 	if s.late != nil {
@@ -191,8 +199,8 @@ func (s *pass) finishMark(v *view, g goal) error {
 	if err != nil {
 		return err
 	}
-	if !after.Same(s.evidence) {
-		return replication.Transient.Problem("changed", "table %s, its publication or the relay's starting position changed during the pass", s.table.Name)
+	if !after.Same(s.evidence) || !maps.EqualFunc(s.seen, s.evidence.Slots, sameSource) {
+		return replication.Transient.Problem("changed", "table %s, its publication or the relay's starting position %w", s.table.Name, errInterrupted)
 	}
 	if broken := s.ledger.Finish(s.seen, g.Horizon, g.At, s.cfg.Retention/marksPer); broken != nil {
 		return replication.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))

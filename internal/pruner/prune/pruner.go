@@ -4,6 +4,7 @@ package prune
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -43,6 +44,9 @@ func New(cfg Config) *Pruner {
 // jitter keeps many pruners from running in step.
 const jitter = 0.1
 
+// maxRepeats bounds the repetitions of a single pass that was interrupted. A relay's first start changes the source of the proof twice.
+const maxRepeats = 3
+
 var retry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 30 * time.Second, Jitter: jitter}
 
 // Run makes passes until ctx is done, or one if the configuration says so. It returns nil after a stop that was asked for and after one
@@ -59,6 +63,9 @@ func (p *Pruner) Run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil && !p.cfg.Once:
 			return nil
+		case p.cfg.Once && errors.Is(err, errInterrupted) && failures < maxRepeats:
+			failures, delay = failures+1, 0
+			p.log.Info().Err(err).Msg("repeating the pass")
 		case p.cfg.Once, err != nil && !worked && result.waiting == 0 && replication.ClassOf(err) != replication.Transient:
 			return err
 		case err == nil:
