@@ -70,7 +70,7 @@ func (s *Stream) checkContact(ctx context.Context) error {
 func (s *Stream) probe(ctx context.Context, silent time.Duration) (explained bool) {
 	row, err := s.queryServer(ctx, s.contact.probeSQL)
 	if err != nil {
-		s.lease.interrupted = true
+		s.probeFailed()
 		return !errors.Is(err, errOtherServer) && silent < unreachableLimits*s.cfg.Silence
 	}
 	holder, busy, began := row[0], row[1], s.server.clock.local
@@ -87,6 +87,18 @@ func (s *Stream) probe(ctx context.Context, silent time.Duration) (explained boo
 		s.lease.probed(began, s.feedback.acknowledged())
 	}
 	return explained
+}
+
+// probeFailed lets a rejected connection stand in for the probe of a paused reader, which would otherwise stop
+// sending and so never resume. It shows that the network works; a walsender that is gone fails the status updates.
+func (s *Stream) probeFailed() {
+	switch at := s.redial.rejectedAt; {
+	case at.IsZero() || !s.contact.paused:
+		s.lease.interrupted = true
+	case at.After(s.wire.lastData()):
+		s.wire.touch(at)
+		s.lease.probed(at, s.feedback.acknowledged())
+	}
 }
 
 // lost revokes the lease at once, and returns the error that has ended the session.

@@ -83,6 +83,29 @@ func TestLeaseLastsWhileTheStreamIsNotRead(t *testing.T) {
 	done := runUntilCleanup(t, stream, h)
 	db.Exec(t, `INSERT INTO outbox SELECT n, repeat('x', 1000) FROM generate_series(1, 50) n`)
 	h.wantRows(t, done, "paused")
+	awaitRenewals(t, h)
+	wantEndWithWalsender(t, db, h, done)
+}
+
+func TestLeaseLastsUnderBackpressureWithoutAFreeConnection(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	db.Exec(t, `ALTER DATABASE `+db.Name+setSenderTimeout)
+	stream := open(t, unprivileged(t, db))
+	h := observe(stream)
+	pauseAtFirstRow(t, stream, h, nil)
+	done := runUntilCleanup(t, stream, h)
+	db.Exec(t, `INSERT INTO outbox VALUES (1)`)
+	h.wantRows(t, done, "paused")
+	db.Exec(t, `ALTER ROLE `+db.Name+` CONNECTION LIMIT 0`)
+	db.Exec(t, killSQL)
+	awaitRenewals(t, h)
+	wantEndWithWalsender(t, db, h, done)
+}
+
+// awaitRenewals waits until the lease lasts beyond what any earlier proof could give.
+func awaitRenewals(t *testing.T, h *observer) {
+	t.Helper()
 	later := time.Now().Add(senderTimeout * 3 / 2)
 	wait.Until(t, testTimeout, "the lease is renewed", func(context.Context) error {
 		if h.until.Load().Before(later) {
@@ -90,7 +113,10 @@ func TestLeaseLastsWhileTheStreamIsNotRead(t *testing.T) {
 		}
 		return nil
 	})
+}
 
+func wantEndWithWalsender(t *testing.T, db *pgtest.DB, h *observer, done <-chan error) {
+	t.Helper()
 	db.Exec(t, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = current_database()`)
 	select {
 	case err := <-done:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -33,11 +34,22 @@ type redial struct {
 	cancel   context.CancelFunc
 	err      error // why there has been no connection since failedAt
 	failedAt time.Time
+	// rejectedAt is when the last attempt began, if PostgreSQL itself rejected it.
+	rejectedAt time.Time
 }
 
 type dialResult struct {
-	conn *pgx.Conn
-	err  error
+	conn  *pgx.Conn
+	err   error
+	began time.Time
+}
+
+// rejected reports whether the server has no room for the connection, or does not accept the login.
+// A pooler that cannot reach the server uses other classes.
+func (r dialResult) rejected() bool {
+	const insufficientResources, invalidAuthorization = "53", "28"
+	pg, ok := errors.AsType[*pgconn.PgError](r.err)
+	return ok && (strings.HasPrefix(pg.Code, insufficientResources) || strings.HasPrefix(pg.Code, invalidAuthorization))
 }
 
 func (r *redial) failed(err error) { r.err, r.failedAt = err, time.Now() }
@@ -50,14 +62,18 @@ func (s *Stream) startDial() {
 	result := make(chan dialResult, 1)
 	s.redial.result, s.redial.cancel = result, cancel
 	go func() {
+		began := time.Now()
 		conn, err := s.cfg.Dial(ctx)
-		result <- dialResult{conn, err}
+		result <- dialResult{conn: conn, err: err, began: began}
 	}()
 }
 
 func (s *Stream) finishDial(r dialResult) error {
 	s.redial.cancel()
 	s.sql, s.redial = r.conn, redial{err: r.err, failedAt: time.Now()}
+	if r.rejected() {
+		s.redial.rejectedAt = r.began
+	}
 	return r.err
 }
 
