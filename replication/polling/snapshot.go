@@ -1,13 +1,16 @@
 package polling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -93,7 +96,11 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.SQL() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
 	rows := 0
 	s.sending = o
-	return replication.ReadRows(ctx, conn, o.rel, sql, func(values []schema.Datum) error {
+	var turn sync.Mutex // for the Source and the Handler
+	reading, stopTicking := s.tickMeanwhile(ctx, stop, h, &turn)
+	return stopTicking(replication.ReadRows(reading, conn, o.rel, sql, func(values []schema.Datum) error {
+		turn.Lock()
+		defer turn.Unlock()
 		if rows++; rows%olderRows == 0 {
 			h.Flush()
 			if err := s.tick(ctx, h); err != nil {
@@ -105,7 +112,34 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 		}
 		step := s.journal.add(entry{of: o, kind: noChange})
 		return insert(h, replication.Begin{CommitLSN: pglogrepl.LSN(step)}, o.rel, values, step) // no commit time is known
+	}))
+}
+
+// tickMeanwhile keeps the lease while a read waits for the server, which may sort the whole table before
+// the first row. A failure or a stop cancels the returned context. end takes the error of the read.
+func (s *Source) tickMeanwhile(ctx, stop context.Context, h replication.Handler, turn *sync.Mutex) (_ context.Context, end func(error) error) {
+	reading, cancel := context.WithCancel(ctx)
+	var ticking sync.WaitGroup
+	var tickErr error
+	ticking.Go(func() {
+		defer cancel()
+		for tickErr == nil && backoff.Sleep(reading, tickEvery) == nil {
+			turn.Lock()
+			h.Flush()
+			if tickErr = s.tick(ctx, h); tickErr == nil && stop.Err() != nil {
+				tickErr = errStopped
+			}
+			turn.Unlock()
+		}
 	})
+	return reading, func(readErr error) error {
+		cancel()
+		ticking.Wait()
+		if errors.Is(readErr, context.Canceled) || readErr == nil {
+			return cmp.Or(tickErr, readErr)
+		}
+		return readErr
+	}
 }
 
 // lockForSnapshot fails if the table is locked, or was rewritten after the snapshot began and so would look empty.
