@@ -77,7 +77,9 @@ func (s *Source) standBy(ctx context.Context) error {
 			return err
 		}
 		if !held {
-			owner = s.blocker(ctx)
+			blockers := s.store.Blockers(ctx, s.conn)
+			s.logBlockers(blockers)
+			owner = blockers.String()
 		}
 		s.report.WaitingForLease(owner, left)
 		// With jitter, so that standby relays do not query in step.
@@ -87,16 +89,10 @@ func (s *Source) standBy(ctx context.Context) error {
 	}
 }
 
-// blocker names the backends that lock the progress rows, and logs them.
-func (s *Source) blocker(ctx context.Context) string {
-	blockers := s.store.Blockers(ctx, s.conn)
-	if len(blockers) == 0 {
-		return ""
-	}
-	if s.blockedLog.Allow(time.Now()) {
+func (s *Source) logBlockers(blockers pgsession.Blockers) {
+	if len(blockers) > 0 && s.blockedLog.Allow(time.Now()) {
 		s.cfg.Log.Warn().Stringer("blocked_by", blockers).Msg("polling waits for a transaction that locks the progress row")
 	}
-	return blockers.String()
 }
 
 // write stores the acknowledged progress of tables, and renews the lease on their rows.
@@ -108,6 +104,7 @@ func (s *Source) write(ctx context.Context, outboxes ...*outbox) error {
 		writes[i] = progress.Write{Row: &o.stored, Record: o.record(s.cfg.Lease)}
 	}
 	requested := time.Now()
+	defer pgsession.WatchBlockers(ctx, s.cfg.Dial, s.logBlockers)()
 	if err := s.store.SaveAll(ctx, s.conn, writes); err != nil {
 		return err
 	}

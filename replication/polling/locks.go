@@ -33,7 +33,7 @@ func (s *Source) isolate(ctx context.Context, o *outbox, err error) error {
 		return err
 	}
 	if !o.locked() { // a read also updates the progress row
-		s.blocker(ctx)
+		s.logBlockers(s.store.Blockers(ctx, s.conn))
 	}
 	return nil
 }

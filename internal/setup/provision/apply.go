@@ -179,7 +179,7 @@ func (r *runner) apply(ctx context.Context, steps []*Step) bool {
 		if step.after != nil && !done[step.after] {
 			continue
 		}
-		err := r.execute(ctx, step)
+		blockers, err := r.executeWatched(ctx, step)
 		done[step] = err == nil
 		r.record(step, err)
 		switch isDenied := step.ifDenied != nil && hasCode(err, insufficientPrivilege); {
@@ -189,9 +189,9 @@ func (r *runner) apply(ctx context.Context, steps []*Step) bool {
 		case isDenied:
 			r.errs = append(r.errs, step.ifDenied)
 		case step.optional && !r.conn.IsClosed():
-			r.report.Warning(fmt.Sprintf("cannot %s: %v", step.purpose(), explain(err)))
+			r.report.Warning(fmt.Sprintf("cannot %s: %v", step.purpose(), blockers.Explain(explain(err))))
 		default:
-			r.errs = append(r.errs, fmt.Errorf("cannot %s: %w", step.purpose(), explain(err)))
+			r.errs = append(r.errs, fmt.Errorf("cannot %s: %w", step.purpose(), blockers.Explain(explain(err))))
 			if failures++; !step.ofTable {
 				return false
 			}
@@ -212,6 +212,17 @@ func (r *runner) record(step *Step, err error) {
 		r.outcomes[change], r.result.Changed = applied, true
 		r.result.CreatedOutbox = r.result.CreatedOutbox || change.Kind == CreateTable
 	}
+}
+
+// executeWatched also returns the backends that made the step run into its lock timeout.
+func (r *runner) executeWatched(ctx context.Context, step *Step) (blockers pgsession.Blockers, err error) {
+	stop := pgsession.WatchBlockers(ctx, r.admin.Dial, func(found pgsession.Blockers) { blockers = found })
+	err = r.execute(ctx, step)
+	stop()
+	if !pgsession.IsLockTimeout(err) {
+		return nil, err
+	}
+	return blockers, err
 }
 
 func (r *runner) execute(ctx context.Context, step *Step) error {
