@@ -19,7 +19,6 @@ import (
 const (
 	atLeastOnceIntro  = "\nTo deliver at least once instead, start with an empty value"
 	atLeastOnceOption = "-transactional.id="
-	atLeastOnceAdvice = atLeastOnceIntro + ":\n\t" + atLeastOnceOption
 )
 
 var errNoTransactions = errors.New("does not support transactions (it lists no AddPartitionsToTxn or EndTxn, like the Standard tier of Azure Event Hubs)")
@@ -81,18 +80,17 @@ func (c *conn) inspectTransactions(cfg *Config, txn Transactions) (*transactionA
 
 // missingACLs returns a *ConfigError that names all of them, or nil.
 func (a *transactionAccess) missingACLs() error {
-	const grant = "\n\tkafka-acls.sh --bootstrap-server BROKER --add --allow-principal User:NAME --operation "
-	var missing []string
-	var commands, actions string
+	const grant = "kafka-acls.sh --bootstrap-server BROKER --add --allow-principal User:NAME --operation "
+	var missing, commands, actions []string
 	if a.idDenied {
 		missing = append(missing, fmt.Sprintf("Write on transactional id %q", a.cfg.ID))
-		commands += grant + "Write --transactional-id " + a.cfg.ID
-		actions += "\n\t" + awsauth.AllowTransactions(a.cfg.ID)
+		commands = append(commands, grant+"Write --transactional-id "+a.cfg.ID)
+		actions = append(actions, awsauth.AllowTransactions(a.cfg.ID))
 	}
 	if operations := a.deniedOperations(); len(operations) > 0 {
 		missing = append(missing, fmt.Sprintf("%s on topic %q", strings.Join(operations, ", "), a.cfg.ReceiptsTopic()))
-		commands += grant + strings.Join(operations, " --operation ") + " --topic " + a.cfg.ReceiptsTopic()
-		actions += "\n\t" + awsauth.AllowOnTopic(a.cfg.ReceiptsTopic(), operations...)
+		commands = append(commands, grant+strings.Join(operations, " --operation ")+" --topic "+a.cfg.ReceiptsTopic())
+		actions = append(actions, awsauth.AllowOnTopic(a.cfg.ReceiptsTopic(), operations...))
 	}
 	if len(missing) == 0 {
 		return nil
@@ -100,8 +98,9 @@ func (a *transactionAccess) missingACLs() error {
 	if a.iam {
 		commands = actions
 	}
-	return &ConfigError{Option: "transactional.id", Err: fmt.Errorf("the Kafka principal lacks ACLs that exactly-once delivery requires: %s. Grant them:%s%s",
-		strings.Join(missing, "; "), commands, atLeastOnceAdvice)}
+	cause := fmt.Errorf("the Kafka principal lacks ACLs that exactly-once delivery requires: %s. "+
+		"To deliver at least once instead, start with %s. Otherwise, grant them", strings.Join(missing, "; "), atLeastOnceOption+`""`)
+	return &ConfigError{Option: "transactional.id", Err: repair.Command(cause, commands...)}
 }
 
 // deniedOperations returns what the principal may not do with the receipts topic.
