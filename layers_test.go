@@ -144,9 +144,9 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/pruner/prune/setup.go", "internal/setup/ddl", // scripts that run without our programs
 		}},
 		{"queries a position's sequence; use dbstate.Position", `\b(seqcache|seqincrement)\b`, []string{
-			"internal/dbstate", "internal/cursor", "internal/setup/ddl",
+			"internal/dbstate", "internal/cursor",
 		}},
-		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|IS|WHEN)|invalidation_reason`, []string{"internal/dbstate"}},
+		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|<>|!=|IS|IN|NOT|WHEN)|invalidation_reason`, []string{"internal/dbstate"}},
 		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
 			"internal/pruner/catalog", "internal/setup/ddl",
 		}},

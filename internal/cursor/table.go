@@ -9,7 +9,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -43,14 +42,11 @@ func Describe(ctx context.Context, conn *pgx.Conn, column string, oid uint32) (*
 var describeSQL = `SELECT c.oid, n.nspname::text, c.relname::text, ascii(c.relreplident::text), a.attidentity = 'a', sequence, sequence::regclass::oid,
 		(SELECT system_identifier::text FROM pg_control_system()), ` +
 	strings.NewReplacer("$table_oid", "c.oid", "$sequence_oid", "sequence::regclass").Replace(DefinitionSQL) + `,
-		coalesce((SELECT max((pg_identify_object(d.refclassid, d.refobjid, 0)).identity) FROM pg_catalog.pg_depend d
-			WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = (SELECT oid FROM pg_catalog.pg_attrdef WHERE adrelid = c.oid AND adnum = a.attnum)
-				AND d.refclassid = 'pg_class'::regclass AND (SELECT true FROM pg_catalog.pg_sequence WHERE seqrelid = d.refobjid)
-			HAVING NOT bool_or(d.refobjid = sequence::regclass)), '')
+		` + dbstate.OtherSequenceSQL("sequence::regclass") + `
 	FROM unnest($1::oid[]) wanted,
 		LATERAL (SELECT oid, relname, relnamespace, relreplident FROM pg_catalog.pg_class WHERE oid = wanted OFFSET 0) c,
 		LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n,
-		LATERAL (SELECT attname, attnum, attidentity FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $2 OFFSET 0) a,
+		LATERAL (SELECT attrelid, attname, attnum, attidentity, atthasdef FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = $2 OFFSET 0) a,
 		pg_get_serial_sequence(c.oid::regclass::text, a.attname) sequence
 	WHERE sequence IS NOT NULL`
 
@@ -89,11 +85,11 @@ func DescribeAll(ctx context.Context, conn *pgx.Conn, column string, oids []uint
 
 // foreignDefault is the error for a position column that is numbered by a sequence that nobody watches.
 func (t *Table) foreignDefault(sequence string) error {
-	return &replication.Remedy{
-		Err: replication.Configuration.Problem("polling_setup", "column %s of %s owns sequence %s, but its default uses %s, so reused positions would go unnoticed",
-			t.Position, t.Name, t.Sequence, sequence),
-		SQL: []string{repair.WithLockTimeout("ALTER SEQUENCE " + t.Sequence + " OWNED BY NONE; ALTER SEQUENCE " + sequence + t.SQL(" OWNED BY $outbox.$position"))},
+	described := dbstate.Table{
+		Relation: dbstate.Relation{Name: dbstate.Name(t.Name)},
+		Position: dbstate.Position{Column: t.Position, Sequence: t.Sequence, OtherSequence: sequence},
 	}
+	return replication.Configuration.Problem("polling_setup", "%w", described.Explain(dbstate.OtherSequence, ""))
 }
 
 // SQL expands $outbox, $position, $table_oid, $sequence_oid and $last in a statement, along

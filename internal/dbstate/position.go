@@ -42,8 +42,17 @@ func qualifiedSQL(oid string) string {
 	return "(SELECT relnamespace::regnamespace || '.' || quote_ident(relname) FROM pg_catalog.pg_class WHERE oid = " + oid + ")"
 }
 
+const ofDefault = `FROM pg_catalog.pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum`
+
+// OtherSequenceSQL is Position.OtherSequence for column a (a row of pg_attribute), given the oid of the sequence that it owns.
+func OtherSequenceSQL(owned string) string {
+	return `coalesce(CASE WHEN a.atthasdef THEN (SELECT max(` + qualifiedSQL("d.refobjid") + `) FROM pg_catalog.pg_depend d
+		WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = (SELECT oid ` + ofDefault + `)
+			AND d.refclassid = 'pg_class'::regclass AND d.refobjid <> a.attrelid
+		HAVING NOT bool_or(d.refobjid = ` + owned + `)) END, '')`
+}
+
 func (p *Position) selectInto(l *selectList) {
-	const ofDefault = `FROM pg_catalog.pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum`
 	l.add(&p.Type, "coalesce(format_type(a.atttypid, NULL), '')")
 	l.flag(&p.NotNull, "a.attnotnull")
 	l.flag(&p.Identity, "a.attidentity <> ''")
@@ -52,10 +61,7 @@ func (p *Position) selectInto(l *selectList) {
 	l.add(&p.SequenceOID, "coalesce(q.seqrelid, 0)")
 	l.flag(&p.Automatic, `CASE WHEN a.attidentity <> '' THEN true WHEN a.attgenerated = '' THEN
 		(SELECT pg_get_expr(adbin, 0) LIKE 'nextval(%' `+ofDefault+`) END`)
-	l.add(&p.OtherSequence, `coalesce(CASE WHEN a.atthasdef THEN (SELECT max(`+qualifiedSQL("d.refobjid")+`) FROM pg_catalog.pg_depend d
-		WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = (SELECT oid `+ofDefault+`)
-			AND d.refclassid = 'pg_class'::regclass AND d.refobjid <> a.attrelid
-		HAVING NOT bool_or(d.refobjid = q.seqrelid)) END, '')`)
+	l.add(&p.OtherSequence, OtherSequenceSQL("q.seqrelid"))
 	l.add(&p.Cache, "coalesce(q.seqcache, 0)")
 	l.add(&p.Increment, "coalesce(q.seqincrement, 0)")
 	l.flag(&p.Readable, "has_sequence_privilege(q.seqrelid, 'SELECT')")

@@ -104,9 +104,12 @@ const (
 	// Polling must not evaluate it: Aurora rejects the WAL functions unless logical replication is enabled.
 	WALEndSQL = `(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END)`
 
-	// SlotLostSQL is SlotLost for statements and scripts that must decide on the server. s is a row of pg_replication_slots.
-	SlotLostSQL = `coalesce(s.wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL OR to_jsonb(s) ->> 'conflicting' = 'true'
-		OR s.confirmed_flush_lsn > ` + WALEndSQL + `, false)`
+	// SlotInvalidatedSQL is Slot.Lost for statements that must decide on the server, also in polling mode.
+	// s is a row of pg_replication_slots.
+	SlotInvalidatedSQL = `coalesce(s.wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL OR to_jsonb(s) ->> 'conflicting' = 'true', false)`
+
+	// SlotLostSQL is SlotLost in the same way. It needs the WAL functions.
+	SlotLostSQL = `(` + SlotInvalidatedSQL + ` OR coalesce(s.confirmed_flush_lsn > ` + WALEndSQL + `, false))`
 )
 
 // ReadSlots returns those of the named slots that exist in any database. It needs no privilege and calls no WAL function.

@@ -186,6 +186,12 @@ func (t *Table) CheckSelect(role string) error {
 		repair.GrantSchema(t.Schema, role), repair.GrantTable("SELECT", t.SQL(), role))
 }
 
+// SubjectToPoliciesSQL is Table.RowSecurity for any role r (a row of pg_roles), on a table that has row-level security enabled.
+// exempt is an expression for the name of the owner, or for an empty string if the policies are forced on the owner too.
+func SubjectToPoliciesSQL(exempt string) string {
+	return `NOT r.rolsuper AND NOT r.rolbypassrls AND CASE ` + exempt + ` WHEN '' THEN true ELSE NOT pg_has_role(r.oid, (` + exempt + `)::name, 'USAGE') END`
+}
+
 // CheckRowSecurity returns why role, which has read the description, may not see every row, or nil.
 func (t *Table) CheckRowSecurity(role string) error {
 	if !t.RowSecurity {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -45,8 +46,7 @@ const (
 var accessSQL = `SELECT r.rolname::text, current_database()::text, pg_is_in_recovery(), c.oid IS NOT NULL, ` + migratedSQL("c.oid") + `,
 		coalesce(has_schema_privilege(r.oid, c.relnamespace, 'USAGE') AND has_table_privilege(r.oid, c.oid, 'SELECT'), false),
 		coalesce(has_table_privilege(r.oid, c.oid, 'UPDATE'), false),
-		coalesce(c.relrowsecurity AND NOT (r.rolsuper OR r.rolbypassrls)
-			AND (c.relforcerowsecurity OR NOT pg_has_role(r.oid, c.relowner, 'USAGE')), false),
+		coalesce(c.relrowsecurity AND ` + dbstate.SubjectToPoliciesSQL(`CASE WHEN c.relforcerowsecurity THEN '' ELSE pg_get_userbyid(c.relowner) END`) + `, false),
 		CASE WHEN r.rolname = current_user THEN current_setting('default_transaction_read_only')::bool
 		ELSE coalesce((SELECT split_part(setting, '=', 2)::bool FROM pg_catalog.pg_db_role_setting, unnest(setconfig) setting
 			WHERE setrole IN (0, r.oid) AND starts_with(setting, 'default_transaction_read_only=')

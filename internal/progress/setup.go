@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -37,7 +38,8 @@ const addRowSQL = `-- The rows of a table that joins a streaming relay may still
 WITH relay AS (SELECT ` + currentModeSQL + ` AS mode,
     EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh) AS started,
     EXISTS (SELECT FROM $progress p WHERE name = $name AND outbox <> $table AND mode = 'replication' AND checkpoint_at IS NOT NULL
-        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost'
+        AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = $name
+            AND NOT ` + dbstate.SlotInvalidatedSQL + `
             AND restart_lsn < greatest(p.slot_seen, p.filter_until))) AS unproven),
 replaced AS (DELETE FROM $progress WHERE name = $name AND outbox = $table RETURNING 1)
 INSERT INTO $progress (name, outbox, mode, fresh, done, start_position, state)
@@ -72,6 +74,12 @@ func (s Store) AddSlotRowSQL(first string) string {
 func (s Store) RowSQL(table string) string {
 	return s.script(`(SELECT fresh, mode, done, least(done, gap_lo[1] - 1) AS settled FROM $progress WHERE name = $name AND outbox = $table)`,
 		"$table", table)
+}
+
+// SequencesSQL returns a query for the sequences that number the tables of all relays. A table without one yields NULL.
+func (s Store) SequencesSQL() string {
+	return s.script(`SELECT pg_get_serial_sequence(outbox::text, attname) FROM $progress
+            JOIN pg_attribute ON attrelid = outbox AND attname = $position`, "$position", replication.Literal(s.Position))
 }
 
 // DeleteHintSQL returns an expression whose value is DeleteSQL for a table.

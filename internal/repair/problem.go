@@ -1,5 +1,5 @@
 // Package repair describes a problem as a value: its cause, and the SQL, options or command that fix it.
-// Logs, /readyz and both -check commands render their text from that value. Nothing parses the text.
+// Logs, /readyz and both -check commands render their text from that value; none of them derives a repair from text.
 package repair
 
 import "strings"

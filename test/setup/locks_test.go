@@ -1,6 +1,7 @@
 package setup_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -25,6 +26,27 @@ func TestPrintedSchemasDoNotWaitForADump(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSetupNamesTheBlockingBackend(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t, newest(t), debeziumOutbox, "slot.recover=true")
+	dump := d.db.Connect(t)
+	if _, err := dump.Exec(t.Context(), "SET application_name = pg_dump; BEGIN; LOCK outbox IN ACCESS SHARE MODE"); err != nil {
+		t.Fatal(err)
+	}
+	d.setUp("", 1, "holds a lock", fmt.Sprintf(`blocked by backend %d (application "pg_dump"`, dump.PgConn().PID()))
+}
+
+func TestPrintedSetupRejectsAnUnusablePosition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, debeziumOutbox+`; ALTER TABLE outbox ADD position bigint GENERATED ALWAYS AS IDENTITY (CACHE 20)`)
+	const apply = `outbox-relay -mode polling -print-ddl | psql "$ADMIN_URL" -v ON_ERROR_STOP=1`
+	if out, err := r.shell(apply); err == nil || !strings.Contains(out, "CACHE 1") {
+		t.Fatalf("the script ends with %v:\n%s", err, out)
+	}
+	r.exec(`ALTER SEQUENCE outbox_position_seq CACHE 1`)
+	r.mustShell(apply)
 }
 
 func TestSetupIndexesLargePartitionsConcurrently(t *testing.T) {

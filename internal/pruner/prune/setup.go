@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -43,8 +44,7 @@ BEGIN
     IF to_regclass(%[1]s) IS NOT NULL THEN
         GRANT USAGE ON SCHEMA %[2]s TO %[3]s;
         GRANT ` + install.ProgressPrivileges + ` ON %[4]s TO %[3]s;
-        FOR source IN SELECT pg_get_serial_sequence(outbox::text, attname) FROM %[4]s
-            JOIN pg_attribute ON attrelid = outbox AND attname = %[5]s
+        FOR source IN %[5]s
         LOOP
             CONTINUE WHEN source IS NULL;
             EXECUTE format('GRANT ` + install.SequencePrivileges + ` ON SEQUENCE %%s TO %%I', source, %[6]s);
@@ -83,9 +83,9 @@ func (c *Config) SetupSQL(role string) string {
 		return sql
 	}
 	sql += "\n-- The pruner's state.\n" + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
-	progress := c.Progress.Table
-	sql += fmt.Sprintf(progressGrantsSQL, replication.Literal(progress.SQL()), replication.Quote(progress.Schema), replication.Quote(role),
-		progress.SQL(), replication.Literal(c.Progress.Column), replication.Literal(role))
+	store := progress.Store{Table: c.Progress.Table, Position: c.Progress.Column}
+	sql += fmt.Sprintf(progressGrantsSQL, replication.Literal(store.Table.SQL()), replication.Quote(store.Table.Schema), replication.Quote(role),
+		store.Table.SQL(), store.SequencesSQL(), replication.Literal(role))
 	for _, grant := range install.OptionalGrants(role) {
 		sql += fmt.Sprintf(optionalGrantSQL, grant.Purpose, grant.HeldSQL, grant.SQL)
 	}

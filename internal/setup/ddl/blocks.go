@@ -123,6 +123,8 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$hazard", replication.Literal(repair.ColumnHazard),
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,
+		"$invalidated", dbstate.SlotInvalidatedSQL,
+		"$usable", dbstate.UsablePositionSQL,
 	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 SET LOCAL client_min_messages = warning;
 is_new := false;

@@ -5,7 +5,8 @@ DECLARE
     published_for int; -- age in transactions of the oldest publication of the table
     older bigint;
 BEGIN
-    SELECT done, mode = 'replication' AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $name AND wal_status <> 'lost') AS streams
+    SELECT done, mode = 'replication' AND EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = $name
+        AND NOT $invalidated) AS streams
         INTO setup FROM $row stored WHERE fresh;
     IF FOUND THEN
         SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p

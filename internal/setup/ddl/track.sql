@@ -56,6 +56,13 @@ BEGIN
             USING HINT = 'Set -table.field.position to such a column, or to an unused name to add one. '
                 'If its default calls nextval, link that sequence to it with ALTER SEQUENCE ... OWNED BY.';
     END IF;
+    IF NOT EXISTS (SELECT FROM pg_attribute o, pg_sequence q WHERE o.attrelid = target AND o.attname = $attribute AND q.seqrelid = counter::regclass
+        AND $usable)
+    THEN
+        RAISE EXCEPTION 'column % of % cannot order events', $attribute, target
+            USING HINT = 'It must be a bigint or integer that is NOT NULL, and its sequence needs INCREMENT 1 and CACHE 1. '
+                'Change that, or set -table.field.position to an unused name to add a column.';
+    END IF;
     EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO start_after;
 $adopt    EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO drawn;
     $add_row;

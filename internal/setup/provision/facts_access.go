@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -136,8 +137,7 @@ func (f *Facts) readPolicies(ctx context.Context, conn *pgx.Conn, c *Config) err
 	}, `SELECT r.rolname::text, t.oid, (SELECT coalesce(string_agg(polcmd::text, ''), '') FROM pg_catalog.pg_policy, unnest(polroles) grantee
 			WHERE polrelid = t.oid AND polpermissive AND CASE grantee WHEN 0 THEN true ELSE pg_has_role(r.oid, grantee, 'USAGE') END)
 		FROM pg_catalog.pg_roles r, unnest($2::oid[], $3::text[]) t(oid, exempt)
-		WHERE r.rolname = ANY ($1::text[]) AND NOT r.rolsuper AND NOT r.rolbypassrls
-			AND CASE exempt WHEN '' THEN true ELSE NOT pg_has_role(r.oid, exempt::name, 'USAGE') END`, f.knownRoles(c), oids, exempt)
+		WHERE r.rolname = ANY ($1::text[]) AND `+dbstate.SubjectToPoliciesSQL("exempt"), f.knownRoles(c), oids, exempt)
 }
 
 func (f *Facts) readOptionalGrants(ctx context.Context, conn *pgx.Conn, c *Config) error {
