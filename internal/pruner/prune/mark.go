@@ -188,7 +188,9 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 var errInterrupted = errors.New("changed during the pass")
 
 // sameSource reports whether both sightings are of a slot, or both of a progress row.
-func sameSource(a, b proof.Sighting) bool { return (a.Stamp == proof.Polls) == (b.Stamp == proof.Polls) }
+func sameSource(a, b proof.Sighting) bool {
+	return (a.Stamp == proof.Polls) == (b.Stamp == proof.Polls)
+}
 
 // finishMark records the goal in the ledger if the relays have reached it, and the evidence has not changed meanwhile.
 func (s *pass) finishMark(v *view, g goal) error {
