@@ -45,9 +45,9 @@ TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO_TEST) -vet=off
 PACKAGES_AT_ONCE ?= $$(getconf _NPROCESSORS_ONLN)
 TESTS_AT_ONCE    ?= 6
 
-# The quick tier has the product's packages and the tests that test/quick.txt lists. The longest packages begin first.
+# The quick tier has the product's packages without test/slow.txt, and test/quick.txt. The longest packages begin first.
+listed       = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' $(1)))$$'
 PRODUCT      = ./router/kafka ./internal/pruner/prune $$($(GO) list ./... | grep -v /test/)
-QUICK_TESTS  = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' test/quick.txt))$$'
 QUICK_SUITES = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' test/quick.txt)
 SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./test/upgrade ./test/deploy ./test/...
 
@@ -57,8 +57,8 @@ SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./tes
 test: tools ## Test every feature against real servers; RACE=1 adds the race detector
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
 	@status=0; \
-	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
-	$(TEST) -count=1 -run $(QUICK_TESTS) $(QUICK_SUITES) || status=1; \
+	$(TEST) $(if $(RACE),-race) -skip $(call listed,test/slow.txt) $(PRODUCT) || status=1; \
+	$(TEST) -count=1 -run $(call listed,test/quick.txt) $(QUICK_SUITES) || status=1; \
 	exit $$status
 
 .PHONY: test-all

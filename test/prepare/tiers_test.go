@@ -12,10 +12,23 @@ import (
 
 const root = "../.."
 
-// make test-slow skips a quick test's name in every suite, and make test runs it only in the listed ones.
-func TestEachTestBelongsToATier(t *testing.T) {
+// make test selects tests by their names alone, so a list must have every package with a test of that name.
+func TestTiersListExistingTests(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(filepath.Join(root, "test", "quick.txt"))
+	for file, suites := range map[string]bool{"test/quick.txt": true, "test/slow.txt": false} {
+		declared := declaredTests(t, suites)
+		for name, packages := range listedTests(t, file) {
+			if want := slices.Sorted(slices.Values(declared[name])); !slices.Equal(slices.Sorted(slices.Values(packages)), want) {
+				t.Errorf("%s lists %s in %v, but the packages with that test are %v", file, name, packages, want)
+			}
+		}
+	}
+}
+
+// listedTests returns the packages that a file lists with a test, by its name.
+func listedTests(t *testing.T, file string) map[string][]string {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(root, file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,32 +38,27 @@ func TestEachTestBelongsToATier(t *testing.T) {
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) != 2 || !strings.HasPrefix(line, "./") {
-			t.Fatalf("test/quick.txt: %q is not a suite and a test", line)
+		if len(fields) != 2 || !strings.HasPrefix(line, ".") {
+			t.Fatalf("%s: %q is not a package and a test", file, line)
 		}
-		listed[fields[1]] = append(listed[fields[1]], fields[0])
+		listed[fields[1]] = append(listed[fields[1]], filepath.Clean(fields[0]))
 	}
-	declared := declaredTests(t)
-	for name, packages := range listed {
-		if want := slices.Sorted(slices.Values(declared[name])); !slices.Equal(slices.Sorted(slices.Values(packages)), want) {
-			t.Errorf("test/quick.txt lists %s in %v, but the suites with that test are %v", name, packages, want)
-		}
-	}
+	return listed
 }
 
 var testDeclaration = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 
-// declaredTests returns the suites that have a test, by its name.
-func declaredTests(t *testing.T) map[string][]string {
+// declaredTests returns the suites, or else the product's packages, that have a test, by its name.
+func declaredTests(t *testing.T, suites bool) map[string][]string {
 	t.Helper()
 	declared := map[string][]string{}
-	err := fs.WalkDir(os.DirFS(root), "test", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, "_test.go") {
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "test/") != suites {
 			return err
 		}
 		source, err := os.ReadFile(filepath.Join(root, path))
 		for _, match := range testDeclaration.FindAllStringSubmatch(string(source), -1) {
-			declared[match[1]] = append(declared[match[1]], "./"+filepath.Dir(path))
+			declared[match[1]] = append(declared[match[1]], filepath.Dir(path))
 		}
 		return err
 	})
