@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -59,7 +60,7 @@ var accessSQL = `SELECT r.rolname::text, current_database()::text, pg_is_in_reco
 // ReadAccess looks up a progress table for an existing role, or for the session's own if role is "".
 func ReadAccess(ctx context.Context, conn *pgx.Conn, table replication.Name, role string) (Access, error) {
 	a := Access{table: table}
-	err := conn.QueryRow(ctx, accessSQL, table.Schema, table.Table, role).
+	err := conn.QueryRow(ctx, accessSQL, pgsession.Mode(conn, accessSQL), table.Schema, table.Table, role).
 		Scan(&a.role, &a.database, &a.standby, &a.Exists, &a.Migrated, &a.mayRead, &a.mayUpdate, &a.RowSecurity, &a.readOnly)
 	if err != nil {
 		return Access{}, fmt.Errorf("look up progress table %s: %w", table, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/query"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -29,9 +30,10 @@ const limitSQL = `greatest(slot_seen, $2::text::pg_lsn, CASE WHEN pg_current_wal
 // it once the caller's transaction has committed. It returns ErrLeaseLost if the owner has no row.
 func (s Store) RaiseLimit(ctx context.Context, conn *pgx.Conn, acked pglogrepl.LSN) (r Raised, err error) {
 	table := s.Table.SQL()
-	err = conn.QueryRow(ctx, `UPDATE `+table+` p SET slot_seen = `+limitSQL+`, lease_until = clock_timestamp()
-		WHERE owner = $1 AND (name, outbox) = (SELECT name, outbox FROM `+table+` WHERE `+s.slotRowsSQL()+` AND owner = $1 ORDER BY name DESC, outbox LIMIT 1)
-		RETURNING slot_seen::text, pg_current_wal_insert_lsn()::text`, s.Owner, acked.String()).Scan(&r.Limit, &r.Barrier)
+	sql := `UPDATE ` + table + ` p SET slot_seen = ` + limitSQL + `, lease_until = clock_timestamp()
+		WHERE owner = $1 AND (name, outbox) = (SELECT name, outbox FROM ` + table + ` WHERE ` + s.slotRowsSQL() + ` AND owner = $1 ORDER BY name DESC, outbox LIMIT 1)
+		RETURNING slot_seen::text, pg_current_wal_insert_lsn()::text`
+	err = conn.QueryRow(ctx, sql, pgsession.Mode(conn, sql), s.Owner, acked.String()).Scan(&r.Limit, &r.Barrier)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return r, ErrLeaseLost
 	}
