@@ -211,7 +211,8 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 		for attempt := 1; err != nil && strings.Contains(out, "lock timeout") && attempt < maxInterventions; attempt++ {
 			out, err = r.execute(ctx, repair)
 		}
-		if err != nil {
+		// -setup judges the whole database, so it also reports what the other repairs are for.
+		if err != nil && (len(advice) == 1 || !strings.Contains(out, "the setup is not complete")) {
 			return fmt.Errorf("execute the advice %s: %w\n%s", repair, err, out)
 		}
 		listRetired = listRetired || strings.TrimSpace(out) == "DELETE 0" // the old table has undelivered rows
