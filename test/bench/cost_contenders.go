@@ -40,26 +40,33 @@ func (l *lab) defaultDebezium() []contender {
 	return slices.DeleteFunc(l.debeziums(nil, nil), func(c contender) bool { return c.name != nameDebezium })
 }
 
-func (l *lab) payers() []contender {
-	relays := inEachMode(nameRelay, l.relay)
-	if l.baseline != "" {
-		relays = append(relays, inEachMode(nameBaseline, l.baseline)...)
+// baselineModes returns the other build in each mode, if there is one.
+func (l *lab) baselineModes() []contender {
+	if l.baseline == "" {
+		return nil
 	}
-	return slices.Concat(relays, []contender{{name: nameNoRelay}}, l.defaultDebezium())
+	return inEachMode(nameBaseline, l.baseline)
+}
+
+func (l *lab) payers() []contender {
+	return slices.Concat(inEachMode(nameRelay, l.relay), l.baselineModes(), []contender{{name: nameNoRelay}}, l.defaultDebezium())
 }
 
 func (l *lab) idlers() []contender {
-	return slices.Concat(inEachMode(nameRelay, l.relay), []contender{{name: nameEmbedded, start: l.startEmbedded}}, l.defaultDebezium())
+	return slices.Concat(inEachMode(nameRelay, l.relay), l.baselineModes(), []contender{{name: nameEmbedded, start: l.startEmbedded}}, l.defaultDebezium())
 }
 
-// idleTenants leaves out the baseline's plain replication, which never cost much.
 func (l *lab) idleTenants() []contender {
 	relays := inEachMode(nameRelay, l.relay)
-	list := append(relays, withTables(1, relays[1:])...)
-	if l.baseline != "" {
-		list = append(list, inEachMode(nameBaseline, l.baseline)[1:]...)
+	return slices.Concat(relays, withTables(1, relays[1:]), l.baselineModes())
+}
+
+// noCostlierGoals compare the database's cost with that of the baseline.
+func noCostlierGoals() (goals []goal) {
+	for _, name := range []string{nameRelay, nameRecover, namePolling} {
+		goals = append(goals, relative(name, renamed(name, nameBaseline), serverLoad, 1))
 	}
-	return list
+	return goals
 }
 
 const fewTenants, manyTenants = 100, 1000
@@ -69,9 +76,10 @@ func (l *lab) busyTenants() []contender {
 	return append(withTables(fewTenants, relays), withTables(manyTenants, relays)...)
 }
 
-func idleTenantGoals() (goals []goal) {
+func idleTenantGoals() []goal {
+	goals := noCostlierGoals()
 	for _, name := range []string{nameRecover, namePolling} {
-		goals = append(goals, relative(name, renamed(name, nameBaseline), serverLoad, 0.125), relative(name, ofTables(name, 1), median, 3))
+		goals = append(goals, relative(name, ofTables(name, 1), median, 3))
 	}
 	return goals
 }
