@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -61,19 +62,13 @@ func TestUnsentBytesAreDiscarded(t *testing.T) {
 	for _, name := range []string{"leadership in doubt", "session ended"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			broker := &chokedBroker{choked: make(chan net.Conn, 1), resume: make(chan struct{})}
-			broker.armed.Store(true)
-			addr, _ := kafkatest.NewFake(t, 1, []string{"a"}, kfake.ListenFn(func(network, address string) (_ net.Listener, err error) {
-				broker.Listener, err = net.Listen(network, address)
-				return broker, err
-			}))
-			defer close(broker.resume)
+			choking, addr := newChokedBroker(t, nil)
+			defer close(choking.resume)
 			r := newRig(t, patient(configFor(addr)))
-			large := message("a", "key", 0)
-			large.Value = append(large.Value, strings.Repeat(" ", kafka.DefaultMaxRequestSize*3/4)...)
+			large := largeMessage()
 			src := newSource(large)
 			run := r.start(t, src)
-			conn := <-broker.choked
+			conn := <-choking.choked
 
 			if name == "session ended" {
 				run.stop(deadline)
@@ -89,10 +84,52 @@ func TestUnsentBytesAreDiscarded(t *testing.T) {
 					}
 				}()
 			}
-			if n, err := io.Copy(io.Discard, conn); !errors.Is(err, syscall.ECONNRESET) || int(n) > len(large.Value)/2 {
-				t.Errorf("the broker received %d more bytes and then %v, want a reset before the end of the request", n, err)
-			}
+			wantReset(t, conn, large)
 		})
+	}
+}
+
+func TestUnsentBytesAreDiscardedWithTLS(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	choking, addr := newChokedBroker(t, serverTLS(t, ca, ca.issue(t, broker)))
+	defer close(choking.resume)
+	cfg := patient(configFor(addr))
+	cfg.Security = kafka.Security{Protocol: "SSL", SSLTruststoreCertificates: string(ca.Certificate())}
+	r, large := newRig(t, cfg), largeMessage()
+	src := newSource(large)
+	run := r.start(t, src)
+	defer run.stop(deadline)
+	conn := <-choking.choked
+	src.silent.Store(true)
+	eventually(t, "the request withdrawn", func() bool { s := r.Status(); return s.Requests == 0 && s.Queued == 1 })
+	wantReset(t, conn, large)
+}
+
+// newChokedBroker starts a broker, with TLS unless secure is nil.
+func newChokedBroker(t *testing.T, secure *tls.Config) (choking *chokedBroker, addr string) {
+	t.Helper()
+	choking = &chokedBroker{choked: make(chan net.Conn, 1), resume: make(chan struct{})}
+	choking.armed.Store(true)
+	addr, _ = kafkatest.NewFake(t, 1, []string{"a"}, kfake.ListenFn(func(network, address string) (_ net.Listener, err error) {
+		if choking.Listener, err = net.Listen(network, address); err != nil || secure == nil {
+			return choking, err
+		}
+		return tls.NewListener(choking, secure), nil
+	}))
+	return choking, addr
+}
+
+func largeMessage() *kafka.Message {
+	large := message("a", "key", 0)
+	large.Value = append(large.Value, strings.Repeat(" ", kafka.DefaultMaxRequestSize*3/4)...)
+	return large
+}
+
+func wantReset(t *testing.T, conn net.Conn, large *kafka.Message) {
+	t.Helper()
+	if n, err := io.Copy(io.Discard, conn); !errors.Is(err, syscall.ECONNRESET) || int(n) > len(large.Value)/2 {
+		t.Errorf("the broker received %d more bytes and then %v, want a reset before the end of the request", n, err)
 	}
 }
 
