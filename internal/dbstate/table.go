@@ -197,5 +197,13 @@ func (t *Table) CheckRowSecurity(role string) error {
 	if !t.RowSecurity {
 		return nil
 	}
-	return repair.SQL(fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", role, t.Name), repair.BypassRLS(role))
+	return RowSecurityProblem(t.Name, role)
+}
+
+// RowSecurityProblem is the error of CheckRowSecurity.
+func RowSecurityProblem(table Name, role string) *repair.Problem {
+	return &repair.Problem{
+		Err: fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", role, table),
+		SQL: []string{repair.BypassRLS(role)},
+	}
 }

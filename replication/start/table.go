@@ -312,8 +312,8 @@ func (j *judge) readable() error {
 	}
 	switch {
 	case hidden != nil:
-		return configured("privilege", fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", j.Role.Name, hidden),
-			append(grants, repair.BypassRLS(j.Role.Name))...)
+		restricted := dbstate.RowSecurityProblem(dbstate.Name{Schema: hidden.Schema, Table: hidden.Name}, j.Role.Name)
+		return configured("privilege", restricted.Err, append(grants, restricted.SQL...)...)
 	case len(grants) > 0:
 		return configuredOrSetup(repair.PreparesTable, "privilege", errors.New("this role has no permission to read the outbox table"), grants...)
 	}
