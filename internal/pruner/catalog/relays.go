@@ -45,12 +45,12 @@ func Slots(ctx context.Context, conn *pgx.Conn, names []string) (map[string]*Slo
 	if len(slots) == 0 { // the error should name the slot rather than a WAL function that the server rejects
 		return slots, nil
 	}
-	end, err := dbstate.WALEnd(ctx, conn)
+	wal, err := ReadWAL(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range slots {
-		s.end = end
+		s.end = wal.Inserted
 	}
 	var seen Slot
 	err = replication.EachRow(ctx, conn, []any{&name, &seen.stamp, &seen.sender, &seen.query}, func() error {
