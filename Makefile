@@ -47,13 +47,15 @@ TESTS_AT_ONCE    ?= 6
 
 # The quick tier has the product's packages without test/slow.txt, and test/quick.txt. The longest packages begin first.
 listed       = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' $(1)))$$'
-PRODUCT      = ./router/kafka ./internal/pruner/prune $$($(GO) list ./... | grep -v /test/)
+PRODUCT      = ./router/kafka ./internal/pruner/prune ./replication/... $$($(GO) list ./... | grep -v /test/)
 QUICK_SUITES = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' test/quick.txt)
 SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./test/upgrade ./test/deploy ./test/...
 
 # The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
 # A failure does not stop the later commands, so that one run reports all of them.
+# The short packages of make test leave more idle time, so one more of them runs at once.
 .PHONY: test
+test: PACKAGES_AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 test: tools ## Test every feature against real servers; RACE=1 adds the race detector
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
 	@status=0; \
