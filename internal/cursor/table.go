@@ -86,7 +86,7 @@ func DescribeAll(ctx context.Context, conn *pgx.Conn, column string, oids []uint
 // foreignDefault is the error for a position column that is numbered by a sequence that nobody watches.
 func (t *Table) foreignDefault(sequence string) error {
 	described := dbstate.Table{
-		Relation: dbstate.Relation{Name: dbstate.Name(t.Name)},
+		Relation: dbstate.Relation{Name: t.Name},
 		Position: dbstate.Position{Column: t.Position, Sequence: t.Sequence, OtherSequence: sequence},
 	}
 	return replication.Configuration.Problem("polling_setup", "%w", described.Explain(dbstate.OtherSequence, ""))
