@@ -182,7 +182,7 @@ func dumpAndRestore(options ...string) func(*world) {
 	}
 }
 
-func confirmAhead(w *world) { w.db.ConfirmAhead(w.t, w.db.Name) }
+func confirmAhead(w *world) { w.db.ConfirmAhead(w.t, w.db.Name, pgtest.FarAhead) }
 
 func silentStates() []state {
 	const staging = `CREATE SCHEMA staging; CREATE TABLE staging.outbox (` + columns + `)`

@@ -220,7 +220,7 @@ func TestWaysOutOfASlot(t *testing.T) {
 		harm  func(t *testing.T, r *rig)
 	}{
 		{"dropped", 0, func(t *testing.T, r *rig) { r.dropSlot(t) }},
-		{"ahead of the server", 0, func(t *testing.T, r *rig) { r.db.ConfirmAhead(t, r.db.Name) }},
+		{"ahead of the server", 0, func(t *testing.T, r *rig) { r.db.ConfirmAhead(t, r.db.Name, pgtest.FarAhead) }},
 		{"lost", 0, func(t *testing.T, r *rig) { awaitLost(t, r) }},
 		{"idle for too long", 18, func(t *testing.T, r *rig) {
 			execAt(t, r.db.DSN, `ALTER SYSTEM SET max_slot_wal_keep_size = -1`, `ALTER SYSTEM SET idle_replication_slot_timeout = '1s'`, `SELECT pg_reload_conf()`)

@@ -91,6 +91,9 @@ func (s *Slot) Sighting(server Server, wal WAL) proof.Sighting {
 	}
 }
 
+// ReasonSlotLost is the reason of the error for a slot that has skipped events.
+const ReasonSlotLost = "slot_lost"
+
 // Check refuses a slot whose confirmed position proves nothing about what the publication carries of this database's rows. s is nil
 // if there is none of the name.
 func (s *Slot) Check(name, publication, database string) error {
@@ -99,7 +102,7 @@ func (s *Slot) Check(name, publication, database string) error {
 			"If it was dropped or lost in a failover, events may be missing: follow the instructions in the relay's log. If it has another name, set -slot.name", name)
 	}
 	if reason, lost := s.Lost(); lost {
-		return replication.Human.Problem("slot_lost", "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
+		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
 			"the rows whose events are missing are still in the table", name, reason)
 	}
 	err := s.Fits(name, database)
@@ -107,7 +110,7 @@ func (s *Slot) Check(name, publication, database string) error {
 	case err != nil:
 		return err
 	case (*dbstate.Slot)(&s.Slot).Ahead(s.end):
-		return replication.Human.Problem("slot_lost", "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
+		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
 			"Nothing is deleted; follow the instructions in the relay's log", name, pglogrepl.LSN(s.ConfirmedFlushLSN), s.end)
 	case s.Temporary:
 		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set -slot.name to a permanent slot", name)

@@ -163,6 +163,16 @@ func (l *Ledger) Begin(e *Evidence, fresh XID) (broken []string) {
 	return broken
 }
 
+// Interrupt ends a slot's range at the next Begin, whatever is seen then. It reports whether that changes the ledger.
+func (l *Ledger) Interrupt(name string) bool {
+	s := l.Slots[name]
+	if s == nil || s.Last == (Sighting{}) {
+		return false
+	}
+	s.Last = Sighting{}
+	return true
+}
+
 // restrict limits what the slot's last range proves to what the evidence supports.
 func (s *Slot) restrict(e *Evidence, name string) {
 	last := &s.Ranges[len(s.Ranges)-1]

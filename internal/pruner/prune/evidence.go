@@ -149,6 +149,8 @@ func (s *pass) sight(v *view) (map[string]proof.Sighting, error) {
 				"relay %s has no replication slot and has recorded no progress, so no rows are deleted; start the relay", relay.Name)
 		}
 		if err := slot.Check(relay.Name, relay.Publication, s.conn.Config().Database); err != nil {
+			// A slot that is ahead looks intact again once the WAL has reached it.
+			s.interrupted = replication.Reason(err) == catalog.ReasonSlotLost && s.ledger.Interrupt(relay.Name)
 			return nil, err
 		}
 		seen[relay.Name] = slot.Sighting(v.server, v.wal)

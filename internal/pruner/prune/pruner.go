@@ -44,8 +44,8 @@ func New(cfg Config) *Pruner {
 // jitter keeps many pruners from running in step.
 const jitter = 0.1
 
-// maxRepeats bounds the repetitions of a single pass that was interrupted. A relay's first start changes the source of the proof twice.
-const maxRepeats = 3
+// maxRetries bounds the retries of a single pass that was interrupted. A relay's first start changes the source of the proof twice.
+const maxRetries = 3
 
 var retry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 30 * time.Second, Jitter: jitter}
 
@@ -63,9 +63,10 @@ func (p *Pruner) Run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil && !p.cfg.Once:
 			return nil
-		case p.cfg.Once && errors.Is(err, errInterrupted) && failures < maxRepeats:
-			failures, delay = failures+1, 0
-			p.log.Info().Err(err).Msg("repeating the pass")
+		case p.cfg.Once && errors.Is(err, errInterrupted) && failures < maxRetries && ctx.Err() == nil:
+			failures++
+			p.log.Info().Err(err).Msg("retrying the pass")
+			continue
 		case p.cfg.Once, err != nil && !worked && result.waiting == 0 && replication.ClassOf(err) != replication.Transient:
 			return err
 		case err == nil:

@@ -45,6 +45,11 @@ func (p *Pruner) runRoundOn(ctx context.Context, conn *pgx.Conn) (roundResult, e
 	if err := r.mark(ctx); err != nil {
 		r.each(ctx, r.outboxes(), func(*pass, context.Context) error { return err })
 	}
+	for _, s := range r.passes {
+		if s.interrupted {
+			s.err = errors.Join(s.err, s.transact(ctx, s.saveLedger))
+		}
+	}
 	r.each(ctx, r.outboxes(), (*pass).prove)
 	r.each(ctx, r.passes, (*pass).finish)
 	r.forgetDropped(ctx)

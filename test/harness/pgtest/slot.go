@@ -11,10 +11,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
-// ConfirmAhead confirms a slot far beyond the end of the WAL, as a client that remembers another server can.
-func (db *DB) ConfirmAhead(t testing.TB, slot string) {
+// FarAhead is a position that no test's WAL reaches.
+const FarAhead pglogrepl.LSN = 0xF_0000_0000
+
+// ConfirmAhead confirms a slot beyond the end of the WAL, as a client that remembers another server can.
+func (db *DB) ConfirmAhead(t testing.TB, slot string, ahead pglogrepl.LSN) {
 	t.Helper()
-	const ahead pglogrepl.LSN = 0xF_0000_0000
 	ctx := wait.Context(t, confirmTimeout)
 	conn, err := pgconn.Connect(ctx, db.DSN+"&replication=database")
 	if err != nil {
