@@ -96,9 +96,9 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.SQL() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
 	rows := 0
 	s.sending = o
-	var turn sync.Mutex // for the Source and the Handler
-	reading, stopTicking := s.tickMeanwhile(ctx, stop, h, &turn)
-	return stopTicking(replication.ReadRows(reading, conn, o.rel, sql, func(values []schema.Datum) error {
+	var turn sync.Mutex // guards the Source
+	reading, end := s.keepMeanwhile(ctx, stop, &turn)
+	return end(replication.ReadRows(reading, conn, o.rel, sql, func(values []schema.Datum) error {
 		turn.Lock()
 		defer turn.Unlock()
 		if rows++; rows%olderRows == 0 {
@@ -115,30 +115,27 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 	}))
 }
 
-// tickMeanwhile keeps the lease while a read waits for the server, which may sort the whole table before
-// the first row. A failure or a stop cancels the returned context. end takes the error of the read.
-func (s *Source) tickMeanwhile(ctx, stop context.Context, h replication.Handler, turn *sync.Mutex) (_ context.Context, end func(error) error) {
+// keepMeanwhile renews the lease while a read waits for the server, which may sort the whole table before the first row.
+// A failure or a stop cancels the returned context. end stops the renewals, and returns the cause of the read's error.
+func (s *Source) keepMeanwhile(ctx, stop context.Context, turn *sync.Mutex) (_ context.Context, end func(readErr error) error) {
 	reading, cancel := context.WithCancel(ctx)
-	var ticking sync.WaitGroup
-	var tickErr error
-	ticking.Go(func() {
+	var keeping sync.WaitGroup
+	var keepErr error
+	keeping.Go(func() {
 		defer cancel()
-		for tickErr == nil && backoff.Sleep(reading, tickEvery) == nil {
+		for keepErr == nil && stop.Err() == nil && backoff.Sleep(reading, tickEvery) == nil {
 			turn.Lock()
-			h.Flush()
-			if tickErr = s.tick(ctx, h); tickErr == nil && stop.Err() != nil {
-				tickErr = errStopped
-			}
+			keepErr = s.keep(ctx)
 			turn.Unlock()
 		}
 	})
 	return reading, func(readErr error) error {
 		cancel()
-		ticking.Wait()
-		if errors.Is(readErr, context.Canceled) || readErr == nil {
-			return cmp.Or(tickErr, readErr)
+		keeping.Wait()
+		if errors.Is(readErr, context.Canceled) && stop.Err() != nil {
+			readErr = errStopped
 		}
-		return readErr
+		return cmp.Or(keepErr, readErr)
 	}
 }
 
