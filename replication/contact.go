@@ -90,15 +90,14 @@ func (s *Stream) probe(ctx context.Context, silent time.Duration) (explained boo
 }
 
 // probeFailed lets a rejected connection stand in for the probe of a paused reader, which would otherwise stop
-// sending and so never resume. It shows that the network works; a walsender that is gone fails the status updates.
+// sending and so never resume. It shows that the network works, but not that the walsender still has the slot.
 func (s *Stream) probeFailed() {
-	switch at := s.redial.rejectedAt; {
-	case at.IsZero() || !s.contact.paused:
-		s.lease.interrupted = true
-	case at.After(s.wire.lastData()):
+	if at := s.redial.rejectedAt; s.contact.paused && at.After(s.wire.lastData()) {
 		s.wire.touch(at)
 		s.lease.probed(at, s.feedback.acknowledged())
+		return
 	}
+	s.lease.interrupted = true
 }
 
 // lost revokes the lease at once, and returns the error that has ended the session.

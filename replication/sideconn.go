@@ -45,7 +45,7 @@ type dialResult struct {
 }
 
 // rejected reports whether the server has no room for the connection, or does not accept the login.
-// A pooler that cannot reach the server uses other classes.
+// PgBouncer uses another class when it cannot reach the server.
 func (r dialResult) rejected() bool {
 	const insufficientResources, invalidAuthorization = "53", "28"
 	pg, ok := errors.AsType[*pgconn.PgError](r.err)
