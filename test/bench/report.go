@@ -20,7 +20,10 @@ const (
 	chartTemplate = "chart.svg.tmpl"
 )
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"rounded": rounded, "join": strings.Join}).ParseFS(texts, "*.tmpl"))
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"rounded": rounded, "join": strings.Join, "inCell": inCell}).ParseFS(texts, "*.tmpl"))
+
+// inCell escapes text for a Markdown table.
+func inCell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }
 
 // report is what the templates show.
 type report struct {
