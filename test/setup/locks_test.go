@@ -38,17 +38,6 @@ func TestSetupNamesTheBlockingBackend(t *testing.T) {
 	d.setUp("", 1, "holds a lock", fmt.Sprintf(`blocked by backend %d (application "pg_dump"`, dump.PgConn().PID()))
 }
 
-func TestPrintedSetupRejectsAnUnusablePosition(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, debeziumOutbox+`; ALTER TABLE outbox ADD position bigint GENERATED ALWAYS AS IDENTITY (CACHE 20)`)
-	const apply = `outbox-relay -mode polling -print-ddl | psql "$ADMIN_URL" -v ON_ERROR_STOP=1`
-	if out, err := r.shell(apply); err == nil || !strings.Contains(out, "CACHE 1") {
-		t.Fatalf("the script ends with %v:\n%s", err, out)
-	}
-	r.exec(`ALTER SEQUENCE outbox_position_seq CACHE 1`)
-	r.mustShell(apply)
-}
-
 func TestSetupIndexesLargePartitionsConcurrently(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t, newest(t), `CREATE TABLE outbox (id uuid, `+columns+`) PARTITION BY LIST (aggregatetype);

@@ -59,9 +59,9 @@ BEGIN
     IF NOT EXISTS (SELECT FROM pg_attribute o, pg_sequence q WHERE o.attrelid = target AND o.attname = $attribute AND q.seqrelid = counter::regclass
         AND $usable)
     THEN
-        RAISE EXCEPTION 'column % of % cannot order events', $attribute, target
+        RAISE WARNING 'column % of % cannot order events, so the relay will reject it', $attribute, target
             USING HINT = 'It must be a bigint or integer that is NOT NULL, and its sequence needs INCREMENT 1 and CACHE 1. '
-                'Change that, or set -table.field.position to an unused name to add a column.';
+                'outbox-relay -check prints the repair.';
     END IF;
     EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO start_after;
 $adopt    EXECUTE format('SELECT last_value - (NOT is_called)::int FROM %s', counter) INTO drawn;
