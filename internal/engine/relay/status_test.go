@@ -67,7 +67,9 @@ func TestBacklogOfAStream(t *testing.T) {
 		t.Errorf("%d bytes, %+v", p.Lag.ReceivedBytes, *p.Progress)
 	}
 	startBroker()
-	second.status(t, "it has caught up", func(p health.Status) bool { return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected })
+	second.status(t, "it has caught up", func(p health.Status) bool { // the backlog ends before its last megabytes are read
+		return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected && second.count(t, "outbox_relay_events_total") >= 1500
+	})
 	if n := second.count(t, "outbox_relay_events_total"); n != 1500 {
 		t.Errorf("%v events", n)
 	}
