@@ -59,7 +59,12 @@ func TestBacklogOfAStream(t *testing.T) {
 	first := r.start(t)
 	first.streaming(t)
 	first.stop(t)
-	r.db.Exec(t, `INSERT INTO outbox SELECT gen_random_uuid(), 'all', 'k', 'T', jsonb_build_object('pad', (SELECT string_agg(md5((i*1000+j)::text), '') FROM generate_series(1, 1000) j)) FROM generate_series(1, 1500) i`)
+	// The server reads a transaction's WAL before it sends the first row, so a single one would leave nothing unread.
+	const transactions, rows = 36, 50 // of 32 kB each
+	for range transactions {
+		r.db.Exec(t, `INSERT INTO outbox SELECT gen_random_uuid(), 'all', 'k', 'T', pad
+			FROM (SELECT jsonb_build_object('pad', string_agg(md5(j::text), '')) FROM generate_series(1, 1000) j) p (pad), generate_series(1, $1::int)`, rows)
+	}
 	startBroker := r.later(t)
 	second := r.start(t)
 	p := second.status(t, "it is behind", func(p health.Status) bool { return p.Progress != nil })
@@ -68,9 +73,9 @@ func TestBacklogOfAStream(t *testing.T) {
 	}
 	startBroker()
 	second.status(t, "it has caught up", func(p health.Status) bool { // the backlog ends before its last megabytes are read
-		return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected && second.count(t, "outbox_relay_events_total") >= 1500
+		return p.Progress == nil && p.Unacked.Events == 0 && p.Kafka.Connected && second.count(t, "outbox_relay_events_total") >= transactions*rows
 	})
-	if n := second.count(t, "outbox_relay_events_total"); n != 1500 {
+	if n := second.count(t, "outbox_relay_events_total"); n != transactions*rows {
 		t.Errorf("%v events", n)
 	}
 	second.stop(t)
