@@ -93,17 +93,18 @@ func TestSlotAheadOfTheWALProvesNothing(t *testing.T) {
 	r := started(t, alone(t), tableDDL)
 	r.senders.close()
 	r.until(`SELECT NOT active FROM pg_replication_slots WHERE slot_name = $1`, r.slot)
-	r.db.ConfirmAhead(t, r.slot, one[pglogrepl.LSN](r, `SELECT (pg_current_wal_lsn() + 1000000)::text`))
 	r.insert(1)
+	r.db.ConfirmAhead(t, r.slot, one[pglogrepl.LSN](r, `SELECT (pg_current_wal_lsn() + 1000000)::text`))
+	r.insert(2)
 	err := r.pass()
-	r.want("1")
+	r.want("1 2")
 	r.refused(err, replication.Human, "the server's WAL ends at")
 
 	r.exec(`CREATE TABLE filler AS SELECT generate_series(1, 50000)`) // the WAL passes the slot
 	r.mustPass()
-	r.insert(2)
+	r.insert(3)
 	r.mustPass()
-	r.want("1")
+	r.want("1 2")
 }
 
 // TestAdvice does what the pruner says: a pass fails, its error ends with SQL to run, and after that rows go.

@@ -22,8 +22,9 @@ func (db *DB) ConfirmAhead(t testing.TB, slot string, ahead pglogrepl.LSN) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", `publication_names 'outbox_relay'`}}
-	if err = pglogrepl.StartReplication(ctx, conn, slot, 0, options); err == nil {
+	// A stream that starts there decodes no change, so it never looks up the publication.
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", `publication_names 'unused'`}}
+	if err = pglogrepl.StartReplication(ctx, conn, slot, ahead, options); err == nil {
 		err = pglogrepl.SendStandbyStatusUpdate(ctx, conn, pglogrepl.StandbyStatusUpdate{WALWritePosition: ahead})
 	}
 	if err == nil {
