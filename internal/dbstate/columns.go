@@ -28,13 +28,17 @@ func EachColumn(ctx context.Context, query Query, tables []uint32, do func(Attri
 		a.Default = schema.DefaultText(&a.Column, a.expression)
 		do(a)
 		return nil
-	}, `SELECT a.attrelid, a.attname::text, a.atttypid, a.atttypmod, CASE WHEN y.oid >= $2::oid THEN n.nspname || '.' || y.typname ELSE '' END,
+	}, `SELECT a.attrelid, a.attname::text, a.atttypid, a.atttypmod,
+			coalesce(CASE WHEN a.atttypid >= $2::oid THEN (SELECT n.nspname || '.' || y.typname
+				FROM pg_catalog.pg_type y JOIN pg_catalog.pg_namespace n ON n.oid = y.typnamespace WHERE y.oid = a.atttypid) END, ''),
 			a.attnotnull, a.attgenerated <> '', a.attgenerated = 's',
-			CASE WHEN a.attgenerated = '' THEN coalesce(pg_catalog.pg_get_expr(d.adbin, 0), '') ELSE '' END,
-			EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = a.attrelid AND i.indisprimary AND a.attnum = ANY (i.indkey))
-		FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = a.atttypid JOIN pg_catalog.pg_namespace n ON n.oid = y.typnamespace
-			LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-		WHERE a.attrelid = ANY ($1) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attrelid, a.attnum`, tables, uint32(firstUserOID))
+			coalesce(CASE WHEN a.atthasdef AND a.attgenerated = '' THEN (SELECT pg_catalog.pg_get_expr(adbin, 0) `+ofDefault+`) END, ''),
+			coalesce(a.attnum = ANY (t.key), false)
+		FROM (SELECT c.oid, (SELECT indkey FROM pg_catalog.pg_index WHERE indrelid = c.oid AND indisprimary LIMIT 1)
+			FROM pg_catalog.pg_class c WHERE c.oid = ANY ($1) OFFSET 0) t (oid, key)
+			CROSS JOIN LATERAL (SELECT attrelid, attnum, attname, atttypid, atttypmod, attnotnull, attgenerated, atthasdef
+				FROM pg_catalog.pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND NOT attisdropped OFFSET 0) a
+		ORDER BY a.attrelid, a.attnum`, tables, uint32(firstUserOID))
 }
 
 // catalogType is a row of pg_type.

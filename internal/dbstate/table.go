@@ -172,11 +172,6 @@ func addMemberCascades(ctx context.Context, conn *pgx.Conn, tables []*Table) err
 	return err
 }
 
-// HasUnlogged reports whether the table or one of its members is unlogged.
-func (t *Table) HasUnlogged() bool {
-	return t.Unlogged || slices.ContainsFunc(t.Members, func(m Member) bool { return m.Unlogged })
-}
-
 // CheckSelect returns why role, which has read the description, cannot query the table, or nil.
 func (t *Table) CheckSelect(role string) error {
 	if t.Usage && t.Select {
