@@ -57,10 +57,11 @@ func layerOf(dir string) (layer int, entry string) {
 
 // source is a Go or SQL file of the product.
 type source struct {
-	path    string
-	imports []string // directories of this module
-	sql     string   // its string literals
-	doc     string   // the package comment
+	path     string
+	imports  []string // directories of this module
+	sql      string   // its string literals
+	doc      string   // the package comment
+	connects bool     // it calls a function of pgx that opens a connection
 }
 
 func (s source) dir() string { return path.Dir(s.path) }
@@ -107,6 +108,10 @@ func parseSource(t *testing.T, name string) source {
 		if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING && !strings.HasPrefix(literal.Value, "`json:") {
 			s.sql += literal.Value + "\n"
 		}
+		if selector, ok := node.(*ast.SelectorExpr); ok && strings.HasPrefix(selector.Sel.Name, "Connect") && selector.Sel.Name != "ConnectError" {
+			pkg, _ := selector.X.(*ast.Ident)
+			s.connects = s.connects || pkg != nil && (pkg.Name == "pgx" || pkg.Name == "pgconn")
+		}
 	}
 	return s
 }
@@ -143,6 +148,7 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/pruner/catalog",                              // the order of these queries is part of the proof
 			"internal/pruner/prune/setup.go", "internal/setup/ddl", // scripts that run without our programs
 		}},
+		{"begins a transaction; use pgsession.Tx", `ISOLATION LEVEL`, []string{"internal/pgsession"}},
 		{"queries a position's sequence; use dbstate.Position", `\b(seqcache|seqincrement)\b`, []string{
 			"internal/dbstate", "internal/cursor",
 		}},
@@ -162,6 +168,20 @@ func TestSQLStaysInItsHome(t *testing.T) {
 				t.Errorf("%s has %q, so it %s", s.path, match, rule.what)
 			}
 		}
+	}
+}
+
+func TestOnlyPgsessionConnects(t *testing.T) {
+	t.Parallel()
+	var connecting []string
+	for _, s := range readSources(t) {
+		if s.connects {
+			connecting = append(connecting, s.path)
+		}
+	}
+	// The replication connection has a socket of its own, with the configuration and the settings of pgsession.
+	if want := []string{"internal/pgsession/conn.go", "replication/connect.go"}; !slices.Equal(connecting, want) {
+		t.Errorf("%q open connections, want only %q", connecting, want)
 	}
 }
 

@@ -1,6 +1,7 @@
 package pgsession
 
 import (
+	"context"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -48,4 +49,24 @@ func Mode(conn *pgx.Conn, sql string) pgx.QueryExecMode {
 		return pgx.QueryExecModeCacheStatement
 	}
 	return pgx.QueryExecModeExec
+}
+
+// PlanCacheMode is the setting that, with the value GenericPlans, keeps PostgreSQL from planning a prepared
+// statement again for its parameters. It would do so for each list of tables.
+const (
+	PlanCacheMode = "plan_cache_mode"
+	GenericPlans  = "force_generic_plan"
+)
+
+// ForMonitoring is for a connection that only repeats queries of the catalog. If it is direct, it uses GenericPlans and no JIT.
+func (dial Dialer) ForMonitoring(ctx context.Context) (*pgx.Conn, error) {
+	conn, err := dial(ctx)
+	if err != nil || !Direct(conn.PgConn()) {
+		return conn, err
+	}
+	if _, err := conn.Exec(ctx, "SET "+PlanCacheMode+" = "+GenericPlans+"; SET jit = off"); err != nil {
+		Close(conn) //nolint:errcheck // the first error is the cause
+		return nil, err
+	}
+	return conn, nil
 }

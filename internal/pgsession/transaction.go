@@ -59,8 +59,20 @@ func (t Tx) Begin(ctx context.Context, conn *pgx.Conn) error {
 	return conn.PgConn().Exec(ctx, t.beginSQL(Direct(conn.PgConn()))).Close()
 }
 
-// PinSQL returns the statement that follows BEGIN in a pipelined batch.
-func (t Tx) PinSQL(direct bool) string {
+// BatchSQL returns the statements that precede and follow the others in a pipelined batch. Snapshot does not apply.
+func (t Tx) BatchSQL(direct bool) (begin, pin, commit string) {
+	return t.unpinnedSQL(), t.pinSQL(direct), "COMMIT"
+}
+
+func (t Tx) unpinnedSQL() string {
+	sql := "BEGIN ISOLATION LEVEL " + string(cmp.Or(t.Isolation, pgx.ReadCommitted))
+	if t.ReadOnly {
+		sql += " READ ONLY"
+	}
+	return sql
+}
+
+func (t Tx) pinSQL(direct bool) string {
 	settings := Settings{}
 	maps.Copy(settings, t.Settings)
 	if t.LockTimeout > 0 {
@@ -74,17 +86,14 @@ func (t Tx) PinSQL(direct bool) string {
 
 // beginSQL begins and pins the transaction in one round trip. At REPEATABLE READ, that also takes its snapshot.
 func (t Tx) beginSQL(direct bool) string {
-	sql := "BEGIN ISOLATION LEVEL " + string(cmp.Or(t.Isolation, pgx.ReadCommitted))
-	if t.ReadOnly {
-		sql += " READ ONLY"
-	}
+	sql := t.unpinnedSQL()
 	if !direct {
 		sql += liftStatementTimeoutSQL
 	}
 	if t.Snapshot != "" {
 		sql += "; SET TRANSACTION SNAPSHOT " + literal(t.Snapshot)
 	}
-	return sql + "; " + t.PinSQL(direct)
+	return sql + "; " + t.pinSQL(direct)
 }
 
 // Exec runs sql in a default transaction of its own.

@@ -24,7 +24,8 @@ func (s Store) ReusedPositions(t *cursor.Table, row *Row, reason string) error {
 func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) error {
 	if !predict {
 		var halted bool
-		err := conn.QueryRow(ctx, s.fill(`SELECT EXISTS (SELECT FROM $progress WHERE name = $1 AND lease_until = 'infinity')`), s.Relay).Scan(&halted)
+		sql := s.fill(`SELECT EXISTS (SELECT FROM $progress WHERE name = $1 AND lease_until = 'infinity')`)
+		err := conn.QueryRow(ctx, sql, pgsession.Mode(conn, sql), s.Relay).Scan(&halted)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", s.Table, err)
 		}

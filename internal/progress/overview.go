@@ -28,8 +28,8 @@ type Entry struct {
 
 const writesSQL = `pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) + c.relfilenode::int8`
 
-var overviewSQL = `SELECT p.outbox, p.mode, coalesce(p.owner, ''), coalesce(p.doubt, ''), p.version,
-		` + migratedSQL("$1::text::regclass") + `, c.oid IS NULL,
+// overviewSQL has no parameter, so that PostgreSQL plans it only once.
+var overviewSQL = `SELECT p.outbox, p.mode, coalesce(p.owner, ''), coalesce(p.doubt, ''), p.version, %s, c.oid IS NULL,
 		concat(c.xmin, c.relnamespace::regnamespace,
 			ARRAY(SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0),
 			ARRAY(SELECT xmin FROM pg_catalog.pg_index WHERE indrelid = c.oid ORDER BY indexrelid)),
@@ -41,8 +41,8 @@ var overviewSQL = `SELECT p.outbox, p.mode, coalesce(p.owner, ''), coalesce(p.do
 
 // Overview returns an entry for each of the relay's rows. It locks no outbox table.
 func (s Store) Overview(ctx context.Context, conn *pgx.Conn) ([]Entry, error) {
-	sql := fmt.Sprintf(overviewSQL, s.rowsSQL())
-	rows, err := conn.Query(ctx, sql, pgsession.Mode(conn, sql), s.Table.SQL())
+	sql := fmt.Sprintf(overviewSQL, MigratedSQL(s.Table), s.rowsSQL())
+	rows, err := conn.Query(ctx, sql, pgsession.Mode(conn, sql))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.Table, err)
 	}

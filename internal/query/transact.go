@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,19 +24,26 @@ import (
 // database's default is, and turns row-level security into an error instead of a silent filter.
 // JIT would compile for seconds when there are many gaps, and any plan but an index scan would
 // sort a whole backlog at each read.
-var (
-	settings = pgsession.Settings{
-		"synchronous_commit": "on", "row_security": "off", "jit": "off", "enable_bitmapscan": "off", "enable_seqscan": "off",
+var settings = pgsession.Settings{
+	"synchronous_commit": "on", "row_security": "off", "jit": "off", "enable_bitmapscan": "off", "enable_seqscan": "off",
+}
+
+// batchFrame is the transaction around the statements of Transact.
+type batchFrame struct{ before, after []Statement }
+
+var directFrame, proxiedFrame = newBatchFrame(true), newBatchFrame(false)
+
+func newBatchFrame(direct bool) batchFrame {
+	tx := pgsession.Tx{Settings: maps.Clone(settings), LockTimeout: tableLockTimeout}
+	if direct { // the planner overrates a generic plan with a parameter in LIMIT, and would plan each read again
+		tx.Settings[pgsession.PlanCacheMode] = pgsession.GenericPlans
 	}
-	pinSQL = pgsession.Tx{Settings: settings, LockTimeout: tableLockTimeout}.PinSQL(false)
-	// The planner overrates a generic plan with a parameter in LIMIT, and would plan each read again.
-	pinPreparedSQL = pgsession.Tx{Settings: settings, LockTimeout: tableLockTimeout}.PinSQL(true) + `, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true)`
-)
+	begin, pin, commit := tx.BatchSQL(direct)
+	return batchFrame{before: []Statement{{SQL: begin}, {SQL: pin}}, after: []Statement{{SQL: commit}}}
+}
 
 // Timeout bounds each query to a server that may be gone.
 const Timeout = 30 * time.Second
-
-const beginSQL = `BEGIN TRANSACTION ISOLATION LEVEL READ COMMITTED`
 
 // Statement is a query with text parameters.
 type Statement struct {
@@ -50,11 +58,11 @@ func Transact(ctx context.Context, conn *pgx.Conn, statements ...Statement) erro
 	if err := pgsession.PinIfDirect(ctx, conn.PgConn()); err != nil {
 		return err
 	}
-	pin := pinSQL
+	frame := proxiedFrame
 	if pgsession.Direct(conn.PgConn()) {
-		pin = pinPreparedSQL
+		frame = directFrame
 	}
-	all := slices.Concat([]Statement{{SQL: beginSQL}, {SQL: pin}}, statements, []Statement{{SQL: "COMMIT"}})
+	all := slices.Concat(frame.before, statements, frame.after)
 	plans := plansOf(conn.PgConn())
 	names, err := plans.prepare(ctx, conn, all)
 	if err != nil {
@@ -111,6 +119,16 @@ func Within(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do f
 	ctx, cancel := Bound(ctx)
 	defer cancel()
 	return Classify(pgsession.Tx{Timeout: Timeout, LockTimeout: lockTimeout, Settings: settings}.Run(ctx, conn, do))
+}
+
+// catalogSettings allow sequential scans. Without them, listing the tables scans an index once for each schema.
+var catalogSettings = pgsession.Settings{"row_security": "off", "jit": "off", pgsession.PlanCacheMode: pgsession.GenericPlans}
+
+// OnCatalog is Within for reads of the catalog and the progress table.
+func OnCatalog(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
+	ctx, cancel := Bound(ctx)
+	defer cancel()
+	return Classify(pgsession.Tx{ReadOnly: true, Timeout: Timeout, LockTimeout: lockTimeout, Settings: catalogSettings}.Run(ctx, conn, do))
 }
 
 // commitTimeout is how long AwaitingCommit waits for a synchronous standby.

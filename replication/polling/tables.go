@@ -79,10 +79,10 @@ func (s *Source) setOutboxes(all []*outbox) {
 	s.published.Store(&all)
 }
 
-// overview runs in a transaction of its own. Pinning turns JIT off, which the query's estimated cost
+// overview runs in a transaction of its own. That turns JIT off, which the query's estimated cost
 // can trigger when there are many tables.
 func (s *Source) overview(ctx context.Context) (byTable map[uint32]progress.Entry, err error) {
-	err = query.Pinned(ctx, s.conn, func(ctx context.Context) (err error) {
+	err = query.OnCatalog(ctx, s.conn, 0, func(ctx context.Context) (err error) {
 		byTable, err = s.readOverview(ctx)
 		return err
 	})

@@ -64,7 +64,7 @@ func sample(ctx context.Context, c *Config, conn *pgx.Conn) (*pgx.Conn, Sample) 
 	defer cancel()
 	s := Sample{At: time.Now()}
 	if conn == nil {
-		if conn, s.Err = c.Dial(ctx); s.Err != nil {
+		if conn, s.Err = pgsession.Dialer(c.Dial).ForMonitoring(ctx); s.Err != nil {
 			return nil, s
 		}
 	}

@@ -35,10 +35,14 @@ type catalog struct {
 	audits     int
 }
 
+func (s *Session) onCatalog(ctx context.Context, read func(context.Context) error) error {
+	return s.cfg.store().Explain(ctx, s.link.conn, query.OnCatalog(ctx, s.link.conn, lockTimeout, read))
+}
+
 // survey finds the tables that can be tracked.
 func (s *Session) survey(ctx context.Context) error {
 	s.surveyedAt = time.Now()
-	err := s.transact(ctx, func(ctx context.Context) error {
+	err := s.onCatalog(ctx, func(ctx context.Context) error {
 		found, err := survey.Outboxes(ctx, s.link.conn, &s.cfg.Config)
 		if err != nil {
 			return err
@@ -47,13 +51,20 @@ func (s *Session) survey(ctx context.Context) error {
 		for _, t := range found.Ready {
 			s.ready[t.OID] = t
 		}
+		return nil
+	})
+	if replication.Reason(err) == "no_table" {
+		s.ready, s.setupErr = nil, err
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	// This query reads by key, which only the settings of transact enforce in a small catalog.
+	return s.transact(ctx, func(ctx context.Context) (err error) {
 		s.publications, err = dbstate.PublicationVersions(ctx, s.link.conn, slices.Collect(maps.Keys(s.ready)))
 		return err
 	})
-	if replication.Reason(err) == "no_table" {
-		s.ready, s.setupErr, err = nil, err, nil
-	}
-	return err
 }
 
 // join starts and ends the tracking of tables, as the last survey requires.
@@ -123,7 +134,7 @@ func (s *Session) watchCatalog(ctx context.Context) error {
 	}
 	s.overviewAt = time.Now()
 	var entries []progress.Entry
-	err := s.transact(ctx, func(ctx context.Context) (err error) {
+	err := s.onCatalog(ctx, func(ctx context.Context) (err error) {
 		entries, err = s.cfg.store().Overview(ctx, s.link.conn)
 		return err
 	})
