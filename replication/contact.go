@@ -92,12 +92,15 @@ func (s *Stream) probe(ctx context.Context, silent time.Duration) (explained boo
 // probeFailed lets a rejected connection stand in for the probe of a paused reader, which would otherwise stop
 // sending and so never resume. It shows that the network works, but not that the walsender still has the slot.
 func (s *Stream) probeFailed() {
-	if at := s.redial.rejectedAt; s.contact.paused && at.After(s.wire.lastData()) {
+	switch at := s.redial.rejectedAt; {
+	case !s.contact.paused || at.IsZero():
+		s.lease.interrupted = true
+	case at.After(s.wire.lastData()):
 		s.wire.touch(at)
 		s.lease.probed(at, s.feedback.acknowledged())
-		return
+	case time.Since(s.redial.failedAt) > redialInterval+s.interval+redialWait: // until then, the next attempt is not late
+		s.lease.interrupted = true
 	}
-	s.lease.interrupted = true
 }
 
 // lost revokes the lease at once, and returns the error that has ended the session.

@@ -28,7 +28,9 @@ type lease struct {
 	until    time.Time
 	revoked  bool // the session is known to be over
 
-	sent        uint64    // server time of the latest message that is a proof and is not counted yet
+	sent        uint64    // server time of the latest message that is a proof
+	sentBefore  uint64    // of the one before it
+	counted     uint64    // the value of sent that the lease includes
 	requested   bool      // the server has requested an update, and nothing shows that it got one
 	interrupted bool      // the last probe failed
 	trustedFrom time.Time // earlier probes prove nothing
@@ -67,7 +69,7 @@ func (l *lease) renew(at time.Time, percent int) {
 // data notes a message with decoded WAL. It is on the hot path, so settle does the work.
 func (l *lease) data(sent uint64) {
 	if !l.requested {
-		l.sent = sent
+		l.sentBefore, l.sent = l.sent, sent
 	}
 }
 
@@ -78,21 +80,23 @@ func (l *lease) keepalive(sent uint64, requested bool) {
 	if !requested {
 		return
 	}
-	if limit := l.clock.toLocal(sent).Add(l.share(messageShare)); limit.Before(l.until) {
+	// A walsender that was delayed can send one message after the half has passed, just before its request.
+	l.counted = l.sent
+	if limit := l.clock.toLocal(l.sentBefore).Add(l.share(messageShare)); limit.Before(l.until) {
 		l.until = limit
 	}
 }
 
 // settle counts the messages that have arrived.
 func (l *lease) settle(now time.Time) {
-	if l.sent == 0 {
+	if l.sent == l.counted {
 		return
 	}
 	at := l.clock.toLocal(l.sent)
 	if at.After(now) {
 		at = now
 	}
-	l.sent = 0
+	l.counted = l.sent
 	l.renew(at, messageShare)
 }
 

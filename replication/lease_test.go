@@ -23,17 +23,27 @@ func TestLeaseProofs(t *testing.T) {
 		{"a message counts from when it was sent", func(l *lease) { l.data(stamp(5)) }, 9.5},
 		{"but not from the future", func(l *lease) { l.data(stamp(3600)) }, 34.5},
 		{"nothing counts after a request", func(l *lease) {
+			l.data(stamp(1))
+			l.data(stamp(1))
 			l.keepalive(stamp(5), true)
 			l.data(stamp(9))
-		}, 6},
-		{"until it is answered", func(l *lease) {
+		}, 5.5},
+		{"nor does the message just before it", func(l *lease) {
+			l.data(stamp(3))
+			l.keepalive(stamp(9), false)
+			l.settle(at(9))
+			l.keepalive(stamp(9), true)
+		}, 7.5},
+		{"until the request is answered", func(l *lease) {
 			l.keepalive(stamp(5), true)
 			l.keepalive(stamp(9), false)
 		}, 13.5},
 		{"a request cuts a probe's lease short", func(l *lease) {
+			l.data(stamp(4))
+			l.data(stamp(4))
 			l.probed(at(5), at(5))
 			l.keepalive(stamp(5), true)
-		}, 9.5},
+		}, 8.5},
 		{"a probe while the updates are not acknowledged", func(l *lease) { l.probed(at(8), at(1)) }, 10},
 		{"a probe after a short interruption", func(l *lease) {
 			l.interrupted = true
@@ -96,6 +106,18 @@ func TestSenderTimeoutRespectsTheUser(t *testing.T) {
 		link.Close()
 		if err != nil || sender.timeout != test.want {
 			t.Errorf("after %q with %v, the timeout is %s, want %s: %v", test.sql, test.parameters, sender.timeout, test.want, err)
+		}
+	}
+}
+
+func TestWaitingForTheNextRejectionIsNoInterruption(t *testing.T) {
+	t.Parallel()
+	for age, want := range map[time.Duration]bool{0: false, time.Minute: true} {
+		rejectedAt := time.Now().Add(-age)
+		s := &Stream{wire: new(wire), interval: time.Minute / 2, contact: contact{paused: true}, redial: redial{rejectedAt: rejectedAt, failedAt: rejectedAt}}
+		s.wire.touch(rejectedAt) // an earlier probe has counted it
+		if s.probeFailed(); s.lease.interrupted != want {
+			t.Errorf("%s after a rejection, the probes count as interrupted: %t", age, s.lease.interrupted)
 		}
 	}
 }
