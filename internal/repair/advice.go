@@ -10,6 +10,7 @@ import (
 type Advice struct {
 	Cause  string
 	Repair string // ready to copy; "" if there is none, or if it is Setup
+	IsSQL  bool
 	Then   string
 	Step   SetupStep // that includes Repair
 	Setup  *Setup    // the repair is -setup, whose command line only the caller knows
@@ -24,12 +25,20 @@ func Explain(err error) Advice {
 	if !ok {
 		return Advice{Cause: err.Error()}
 	}
-	return Advice{
+	advice := Advice{
 		Cause:  withoutRepair(err, p, p.Err),
 		Repair: cmp.Or(strings.Join(p.SQL, "; "), strings.Join(p.lines, "\n"), p.Start),
+		IsSQL:  len(p.SQL) > 0,
 		Then:   p.Then,
 		Step:   p.step,
 	}
+	if p.Start != "" && advice.Repair != p.Start {
+		advice.Then = "start once with " + p.Start
+		if p.Then != "" {
+			advice.Then += "; then " + p.Then
+		}
+	}
+	return advice
 }
 
 // withoutRepair renders err as if it wrapped the cause instead of the problem.

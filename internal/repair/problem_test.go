@@ -20,7 +20,12 @@ func TestTextAndAdvice(t *testing.T) {
 		"SQL": {
 			&repair.Problem{Err: cause, SQL: []string{"A", "B"}, Then: "restart"},
 			"it is broken; run:\n\tA;\n\tB;\nthen restart",
-			repair.Advice{Cause: "it is broken", Repair: "A; B", Then: "restart"},
+			repair.Advice{Cause: "it is broken", Repair: "A; B", IsSQL: true, Then: "restart"},
+		},
+		"SQL and options": {
+			&repair.Problem{Err: cause, SQL: []string{"A"}, Start: "-slot.create", Then: "remove it"},
+			"it is broken; run:\n\tA;\nstart once with:\n\t-slot.create\nthen remove it",
+			repair.Advice{Cause: "it is broken", Repair: "A", IsSQL: true, Then: "start once with -slot.create; then remove it"},
 		},
 		"options": {
 			&repair.Problem{Err: cause, Start: "-slot.create"},
@@ -35,7 +40,7 @@ func TestTextAndAdvice(t *testing.T) {
 		"step of the setup": {
 			repair.SQLOrSetup(repair.Publishes, cause, "A"),
 			"it is broken; run:\n\tA;",
-			repair.Advice{Cause: "it is broken", Repair: "A", Step: repair.Publishes},
+			repair.Advice{Cause: "it is broken", Repair: "A", IsSQL: true, Step: repair.Publishes},
 		},
 		"setup": {
 			setup,

@@ -44,6 +44,7 @@ type Facts struct {
 	record   progress.SlotRecord  // read only by a Session
 	scope    *dbstate.Publication // Publication with its tables
 	restored bool                 // an outbox has rows and was set up for this relay; read only by a Session
+	numbered bool                 // a snapshot sorts every outbox by its position; Watch does not read it
 	shards   shardFacts
 	except   exceptClause
 	failover failoverFacts
@@ -84,10 +85,13 @@ const readTimeout = 30 * time.Second
 
 // Read asks the server for everything in one transaction.
 func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
-	return readFacts(ctx, conn, cfg, (*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots)
+	return readFacts(ctx, conn, cfg, append([]factReader{(*Facts).readOrder}, streamFacts...)...)
 }
 
 type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
+
+// streamFacts are what a running stream depends on, besides the catalog.
+var streamFacts = []factReader{(*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots}
 
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
 func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, more ...factReader) (*Facts, error) {

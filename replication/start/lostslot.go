@@ -1,6 +1,7 @@
 package start
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -41,7 +43,7 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 		options = "-slot.recover=false " + options
 	}
 	switch {
-	case j.cfg.Selection.OrderBy != "" || j.outboxesHave(j.cfg.Selection.Position, pgtype.Int8OID, pgtype.Int4OID):
+	case j.cfg.Selection.OrderBy != "" || j.numbered:
 	case created != "":
 		options += " -snapshot.order.by " + created
 	default:
@@ -51,13 +53,13 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 		text += fmt.Sprintf(`. To limit duplicates, add -snapshot.where "%[1]s >= 'TIME' OR %[1]s IS NULL", `+
 			"where TIME precedes the last delivered event by more than your longest transaction", created)
 	}
-	if err := j.readable(); err != nil {
-		text += ". However, " + err.Error() + "\n"
-	} else {
-		text += ". "
+	var grants []string
+	if denied, found := errors.AsType[*repair.Problem](j.readable()); found {
+		text, grants = text+". However, "+denied.Err.Error(), denied.SQL
 	}
 	return &replication.Remedy{
-		Err:   replication.Human.Problem(reason, "%sTo recover, stop the pruner", text),
+		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner", text),
+		SQL:   grants,
 		Start: options,
 		Then:  "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted",
 	}
@@ -66,15 +68,15 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 // creationColumn returns the timestamp column that tells when a row was written, or "".
 func (j *judge) creationColumn() string {
 	for name := range strings.FieldsSeq("created_at createdat created created_on inserted_at occurred_at occurred_on timestamp") {
-		if j.outboxesHave(name, pgtype.TimestamptzOID, pgtype.TimestampOID) {
+		if j.outboxesHaveTimestamp(name) {
 			return name
 		}
 	}
 	return ""
 }
 
-// outboxesHave reports whether every outbox table has the column, with one of the types.
-func (j *judge) outboxesHave(column string, types ...uint32) bool {
+func (j *judge) outboxesHaveTimestamp(column string) bool {
+	types := []uint32{pgtype.TimestamptzOID, pgtype.TimestampOID}
 	tables := j.outboxes()
 	return len(tables) > 0 && !slices.ContainsFunc(tables, func(t Table) bool {
 		if t.Whole == nil {

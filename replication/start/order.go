@@ -2,6 +2,9 @@ package start
 
 import (
 	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -11,15 +14,26 @@ import (
 // by the position column if a sequence numbers it.
 func (s *Snapshot) selection(ctx context.Context, t *Table) (replication.Selection, error) {
 	chosen := s.chosen
-	if chosen.OrderBy != "" || chosen.Position == "" {
+	if chosen.OrderBy != "" {
 		return chosen, nil
 	}
-	described, err := dbstate.Describe(ctx, s.conn, []dbstate.Relation{t.relation}, dbstate.Details{Position: chosen.Position})
-	if err != nil {
-		return chosen, err
+	numbered, err := allNumbered(ctx, s.conn, chosen.Position, []Table{*t})
+	if numbered {
+		chosen = chosen.ByPosition(chosen.Position)
 	}
-	if len(described) == 1 && described[0].Position.Meets(dbstate.ForSnapshot) {
-		return chosen.ByPosition(chosen.Position), nil
+	return chosen, err
+}
+
+func (f *Facts) readOrder(ctx context.Context, conn *pgx.Conn, cfg *Config) (err error) {
+	f.numbered, err = allNumbered(ctx, conn, cfg.Selection.Position, f.outboxes())
+	return err
+}
+
+func allNumbered(ctx context.Context, conn *pgx.Conn, position string, tables []Table) (bool, error) {
+	if position == "" {
+		return false, nil
 	}
-	return chosen, nil
+	described, err := dbstate.Describe(ctx, conn, relationsOf(tables), dbstate.Details{Position: position})
+	unnumbered := func(t *dbstate.Table) bool { return !t.Position.Meets(dbstate.ForSnapshot) }
+	return len(described) > 0 && !slices.ContainsFunc(described, unnumbered), err
 }

@@ -91,24 +91,16 @@ func (w *watch) close() {
 	w.conn = nil
 }
 
-// connect also keeps PostgreSQL from planning a prepared query again for each list of tables.
-func (w *watch) connect(ctx context.Context) (err error) {
-	if w.conn, err = w.cfg.Dial(ctx); err == nil && pgsession.Direct(w.conn.PgConn()) {
-		_, err = w.conn.Exec(ctx, "SET plan_cache_mode = force_generic_plan")
-	}
-	return err
-}
-
 // take samples once and drops the connection on an error.
 func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s := Sample{At: time.Now()}
 	if w.conn == nil {
-		s.Err = w.connect(ctx)
+		w.conn, s.Err = pgsession.Dialer(w.cfg.Dial).ForMonitoring(ctx)
 	}
 	if s.Err == nil {
-		s.Facts, s.Err = Read(ctx, w.conn, w.cfg)
+		s.Facts, s.Err = readFacts(ctx, w.conn, w.cfg, streamFacts...)
 	}
 	var stalled error
 	if s.Err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {

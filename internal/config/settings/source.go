@@ -94,7 +94,8 @@ func (s *Settings) checkPolling() error {
 	if s.Relay.Replication.Messages.Enabled() {
 		return errors.New("mode: polling cannot relay pg_logical_emit_message messages, which exist only in the WAL; use -mode replication or remove the message.prefix.* options")
 	}
-	if mode := s.Relay.Replication.Snapshot; mode != start.NoData && mode != start.Initial {
+	// when_needed is the repair for a slot that is lost before the switch to polling.
+	if mode := s.Relay.Replication.Snapshot; mode == start.InitialOnly || mode == start.Always {
 		return fmt.Errorf("snapshot.mode: %s is not supported in polling mode; use %s or %s", mode, start.NoData, start.Initial)
 	}
 	return nil
@@ -125,7 +126,7 @@ func (s *Settings) Polls() *polling.Config {
 	database := s.Connection()
 	config := s.Polling
 	config.Dial, config.Name, config.Tables = database.Dial, database.Slot, &s.Relay.Replication.Tables
-	config.Before, config.Selection = database.Snapshot == start.Initial, database.Selection
+	config.Before, config.Selection = database.Snapshot == start.Initial || database.Snapshot == start.WhenNeeded, database.Selection
 	config.Recover = s.Relay.Recover
 	config.EventColumns = []string{s.Router.EventID, s.Router.EventKey, s.Router.EventPayload}
 	config.Owner = database.ApplicationName + " " + outbox.NewID()
