@@ -74,7 +74,7 @@ func CheckRecovery(ctx context.Context, shared progress.Config) error {
 				continue
 			case !row.HasCheckpoint():
 				return ErrNoCheckpoint
-			case row.Doubt != "":
+			case row.Doubt != "" && unusable == "":
 				return cfg.store().DoubtError(row.Doubt)
 			}
 			var found progress.Obstacle
@@ -85,10 +85,10 @@ func CheckRecovery(ctx context.Context, shared progress.Config) error {
 			if err != nil && !pgsession.IsLockTimeout(err) {
 				return err
 			}
-			if found.Repair != "" && unusable != "" {
+			if found.Blocks() && unusable != "" {
 				return cfg.store().Unrecoverable(&row, unusable, found)
 			}
-			if found.Blocks() || found.Reason != "" && unusable == "" {
+			if found.Reason != "" && unusable == "" {
 				return errors.New(found.Reason)
 			}
 		}

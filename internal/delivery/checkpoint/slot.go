@@ -74,6 +74,23 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	return s.startRecovery(ctx, rows, cause)
 }
 
+// WouldRecover reports whether the next start would begin a recovery because an idle slot is beyond its stored limit,
+// provided that some table cannot be tracked.
+func WouldRecover(ctx context.Context, shared progress.Config) (bool, error) {
+	cfg := config{shared}
+	return pgsession.Query(ctx, cfg.Dial, query.Timeout, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+		slot, unusable, err := cfg.readSlot(ctx, conn)
+		if err != nil || unusable != "" || slot.Active {
+			return false, err
+		}
+		if err := cfg.store().CheckWritable(ctx, conn); err != nil {
+			return false, err
+		}
+		record, err := cfg.store().LoadSlotRecord(ctx, conn)
+		return record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)), err
+	})
+}
+
 func (s *Session) trackable(rows []progress.Row) []progress.Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r progress.Row) bool { return s.ready[r.OID] == nil })
 }

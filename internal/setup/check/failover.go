@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -17,8 +19,10 @@ func (n *notes) failover(ctx context.Context) {
 	const check = "failover"
 	f := n.facts
 	switch {
+	case n.Recover && n.state.Recorded == polling.Streams && !n.state.SlotRecorded:
+		n.fail(check, progress.StoreOf(n.Polling).NotMigrated())
 	case n.Mode == polling.Polls:
-		n.ok(check, "delivery survives a failover: polling stores its progress in the database and needs no slot")
+		n.judge(check, n.recoveryBeforePolling(ctx), "delivery survives a failover: polling stores its progress in the database and needs no slot")
 	case n.Recover:
 		n.recovery(ctx)
 		if f != nil && n.usesFailoverSlot(f) {
@@ -76,24 +80,47 @@ func (n *notes) continuity() {
 	n.add(f)
 }
 
+// recoveryBeforePolling returns why a relay would exit before it has switched to polling, or nil.
+func (n *notes) recoveryBeforePolling(ctx context.Context) error {
+	if !n.Recover || n.state.Recorded != polling.Streams {
+		return nil
+	}
+	if err := n.checkRecovery(ctx); replication.ClassOf(err) == replication.Human {
+		return err
+	}
+	return nil
+}
+
+// streamsWithoutRecovery reports whether a start would stream although the setup of slot recovery is incomplete.
+func (n *notes) streamsWithoutRecovery(ctx context.Context) bool {
+	if first(n.found) != 0 || source.Decide(n.state) != source.StreamAndCheckpoint || n.state.Slot != source.SlotUsable {
+		return false
+	}
+	recovers, err := checkpoint.WouldRecover(ctx, *n.Polling)
+	return !recovers || err != nil // a relay that cannot record a recovery streams on
+}
+
+func (n *notes) checkRecovery(ctx context.Context) error {
+	config := *n.Polling
+	config.Recover = true
+	return polling.CheckRecovery(ctx, config)
+}
+
 // recovery checks the setup and the checkpoint of -slot.recover.
 func (n *notes) recovery(ctx context.Context) {
 	const check = "failover"
-	config := *n.Polling
-	config.Recover = true
-	switch err := polling.CheckRecovery(ctx, config); {
+	switch err := n.checkRecovery(ctx); {
 	case err == nil:
 		n.ok(check, "delivery survives a failover: -slot.recover would send the missing events from the table")
-	case replication.ClassOf(err) == replication.Configuration && first(n.found) == 0 &&
-		source.Decide(n.state) == source.StreamAndCheckpoint && n.state.Slot == source.SlotUsable:
+	case replication.ClassOf(err) == replication.Configuration && n.streamsWithoutRecovery(ctx):
 		n.unprotected(check, err)
-	case replication.ClassOf(err) == replication.Configuration, replication.Reason(err) == string(polling.SlotLost):
+	case replication.ClassOf(err) == replication.Configuration, replication.ClassOf(err) == replication.Human:
 		n.fail(check, err)
 	case source.Decide(n.state) == source.Recover:
 		n.fail(check, replication.Human.Problem("slot_lost", "the slot is lost and cannot be recovered: %w", err))
 	case errors.Is(err, polling.ErrNoCheckpoint):
 		n.warn(check, "", "-slot.recover is set up, but %v", err)
 	default:
-		n.warn(check, "", "delivery would not survive a failover: %v", err)
+		n.warnAbout(check, fmt.Errorf("delivery would not survive a failover: %w", err))
 	}
 }
