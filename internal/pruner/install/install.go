@@ -3,6 +3,7 @@
 package install
 
 import (
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -25,8 +26,7 @@ func CreateStateSQL(state replication.Name) string {
 
 // GrantSQL returns the two statements that give a role privileges on a table, without a final semicolon.
 func GrantSQL(privileges string, table replication.Name, role string) string {
-	return "GRANT USAGE ON SCHEMA " + replication.Quote(table.Schema) + " TO " + replication.Quote(role) + ";\n" +
-		"GRANT " + privileges + " ON " + table.SQL() + " TO " + replication.Quote(role)
+	return repair.GrantSchema(table.Schema, role) + ";\n" + repair.GrantTable(privileges, table.SQL(), role)
 }
 
 // OptionalGrant is a privilege without which the pruner is still safe, but may keep more rows.

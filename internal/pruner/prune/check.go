@@ -112,7 +112,7 @@ func (r *round) checkDeletes(ctx context.Context, found *findings) {
 	found.fail(checkTable, err)
 	for _, s := range passes {
 		for _, problem := range daemon.Apart(problems[s.table.OID]) {
-			finding := report.Failure(checkTable, problem, daemon.Human)
+			finding := failure(checkTable, problem, daemon.Human)
 			if s.table.Partitioned && r.cfg.Partitions != Keep {
 				finding.Level, finding.Code = report.Warning, 0
 			}
@@ -161,7 +161,7 @@ func (s *session) checkOptionalGrants(ctx context.Context, found *findings) {
 		found.fail(checkPrivileges, err)
 		if err == nil && !held {
 			found.append(report.Finding{
-				Check: checkPrivileges, Level: report.Warning, Message: "an optional privilege is missing; it " + grant.Purpose, Repair: grant.SQL,
+				Check: checkPrivileges, Level: report.Warning, Message: "an optional privilege is missing; it " + grant.Purpose, Repair: grant.SQL + ";",
 			})
 		}
 	}
@@ -180,8 +180,17 @@ func (f *findings) add(check string, level report.Level, text string) {
 // fail adds an error, unless it is nil.
 func (f *findings) fail(check string, err error) {
 	if err != nil {
-		f.append(report.Failure(check, err, daemon.Code(err)))
+		f.append(failure(check, err, daemon.Code(err)))
 	}
+}
+
+// failure ends a repair with a semicolon if it is SQL.
+func failure(check string, err error, code int) report.Finding {
+	finding := report.Failure(check, err, code)
+	if repair.Explain(err).IsSQL {
+		finding.Repair += ";"
+	}
+	return finding
 }
 
 func (f *findings) append(finding report.Finding) {
@@ -192,8 +201,5 @@ func (f *findings) append(finding report.Finding) {
 		f.seen = map[string]bool{}
 	}
 	f.seen[finding.Message+finding.Repair] = true
-	if finding.Repair != "" { // which is always SQL
-		finding.Repair += ";"
-	}
 	f.Checks, f.ExitCode = append(f.Checks, finding), max(f.ExitCode, finding.Code)
 }

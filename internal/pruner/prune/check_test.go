@@ -2,11 +2,16 @@ package prune_test
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // stampingRole also has the optional privilege with which a pass recognizes its slot. Without it, a pass fails
@@ -62,4 +67,18 @@ func TestCheckPredictsReadOnlyTransactions(t *testing.T) {
 		r.exec(finding.Repair)
 	}
 	r.mustPass(role)
+}
+
+func TestCheckEndsOnlySQLWithASemicolon(t *testing.T) {
+	t.Parallel()
+	const line = `host "shop" "pruner" CLIENT-ADDRESS scram-sha-256`
+	for want, problem := range map[string]error{
+		line:                  repair.Command(errors.New("add this line to pg_hba.conf"), line),
+		"ALTER ROLE p LOGIN;": repair.SQL(errors.New("the role may not log in"), "ALTER ROLE p LOGIN"),
+	} {
+		checked := prune.Check(t.Context(), prune.Config{Connect: func(context.Context) (*pgx.Conn, error) { return nil, problem }})
+		if len(checked.Checks) != 1 || checked.Checks[0].Repair != want {
+			t.Errorf("got %+v, want the repair %s", checked.Checks, want)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -83,7 +84,7 @@ func (r *round) viewSlots(ctx context.Context, v *view, names []string, stamp bo
 	}
 	return r.transact(ctx, func(ctx context.Context) error {
 		// Without a slot, the error should name it rather than a WAL function that the server rejects.
-		existing, err := catalog.Slots(ctx, r.conn, names)
+		existing, err := dbstate.ReadSlots(ctx, r.conn, names...)
 		if err != nil || len(existing) == 0 {
 			return err
 		}
@@ -150,7 +151,7 @@ func (s *pass) sight(v *view) (map[string]proof.Sighting, error) {
 		}
 		if err := slot.Check(relay.Name, relay.Publication, s.conn.Config().Database); err != nil {
 			// A slot that is ahead looks intact again once the WAL has reached it.
-			s.interrupted = replication.Reason(err) == catalog.ReasonSlotLost && s.ledger.Interrupt(relay.Name)
+			s.ledgerChanged = replication.Reason(err) == catalog.ReasonSlotLost && s.ledger.Interrupt(relay.Name)
 			return nil, err
 		}
 		seen[relay.Name] = slot.Sighting(v.server, v.wal)

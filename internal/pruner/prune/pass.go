@@ -39,7 +39,7 @@ type pass struct {
 	safe     string    // SQL that holds for delivered rows
 	released string    // SQL that holds for rows that no progress row still needs
 
-	interrupted       bool // the ledger must be saved although the pass has failed
+	ledgerChanged     bool // the ledger must be saved although the pass has failed
 	locked            bool // the session holds the table's advisory lock
 	deleted, unproven int64
 	held              error // why rows or partitions that should have gone are left to the next pass

@@ -46,7 +46,7 @@ func (p *Pruner) runRoundOn(ctx context.Context, conn *pgx.Conn) (roundResult, e
 		r.each(ctx, r.outboxes(), func(*pass, context.Context) error { return err })
 	}
 	for _, s := range r.passes {
-		if s.interrupted {
+		if s.ledgerChanged {
 			s.err = errors.Join(s.err, s.transact(ctx, s.saveLedger))
 		}
 	}
