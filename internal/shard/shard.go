@@ -18,7 +18,10 @@ func Name(base string, index, count int) string {
 	return fmt.Sprintf("%s_%d_of_%d", base, index, count)
 }
 
-var nameSuffix = regexp.MustCompile(`_\d+_of_\d+$`)
+// SuffixPattern matches what Name appends, in Go and in PostgreSQL.
+const SuffixPattern = `_[0-9]+_of_[0-9]+$`
+
+var nameSuffix = regexp.MustCompile(SuffixPattern)
 
 // Base removes the suffix that Name appends. It returns any other name unchanged.
 func Base(name string) string {

@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -114,6 +115,7 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 	}
 	body := strings.NewReplacer(
 		"$store", replication.Literal(s.Progress.SQL()),
+		"$shard_suffix", shard.SuffixPattern,
 		"$row", s.store().RowSQL("target"),
 		"$add_row", s.addRow(firstIf),
 		"$delete_row", s.store().DeleteHintSQL("target"),

@@ -22,7 +22,7 @@ BEGIN
                 'run the statement below and this setup, then -resend the rows whose old position is above %s.'
                 || E'\n%s;', existing.settled, $delete_row);
     END IF;
-    IF EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND slot_name ~ ('^' || $name || '_[0-9]+_of_[0-9]+$')) THEN
+    IF EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND slot_name ~ ('^' || $name || '$shard_suffix')) THEN
         RAISE EXCEPTION 'relay % has shard slots, whose pending events would be skipped', $name
             USING HINT = 'Migrate to one slot first; see docs/sharding.md.';
     END IF;

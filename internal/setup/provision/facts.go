@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -69,7 +70,7 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, c *Config) error
 			(SELECT jsonb_object_agg(name, setting) FROM pg_catalog.pg_settings WHERE name IN ('wal_level', 'effective_wal_level')),
 			ARRAY(SELECT nspname::text FROM pg_catalog.pg_namespace),
 			EXISTS (SELECT FROM pg_catalog.pg_replication_slots
-				WHERE database = current_database() AND slot_name ~ ('^' || $1::text || '_[0-9]+_of_[0-9]+$'))`, c.Script.Name).
+				WHERE database = current_database() AND slot_name ~ $1::text)`, "^"+c.Script.Name+shard.SuffixPattern).
 		Scan(&f.database, &f.server.Settings, &schemas, &f.shardSlots)
 	if err != nil {
 		return err
