@@ -7,15 +7,23 @@ import (
 )
 
 const (
-	columns      = `id uuid NOT NULL DEFAULT gen_random_uuid(), aggregatetype text NOT NULL, aggregateid text NOT NULL, type text NOT NULL, payload jsonb`
-	plainOutbox  = `CREATE TABLE outbox (` + columns + `, PRIMARY KEY (id))`
-	relayRole    = `CREATE ROLE $relay LOGIN REPLICATION`
-	publication  = `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert', publish_via_partition_root = true)`
-	createSlot   = `SELECT pg_create_logical_replication_slot('$db', 'pgoutput')`
-	dropSlot     = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '$db'`
-	identity     = `ALTER TABLE outbox ADD position bigint GENERATED ALWAYS AS IDENTITY`
-	noConnect    = `REVOKE ALL ON DATABASE $db FROM PUBLIC`
-	automaticRLS = `CREATE FUNCTION secure() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
+	columns     = `id uuid NOT NULL DEFAULT gen_random_uuid(), aggregatetype text NOT NULL, aggregateid text NOT NULL, type text NOT NULL, payload jsonb`
+	plainOutbox = `CREATE TABLE outbox (` + columns + `, PRIMARY KEY (id))`
+	relayRole   = `CREATE ROLE $relay LOGIN REPLICATION`
+	publication = `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert', publish_via_partition_root = true)`
+	createSlot  = `SELECT pg_create_logical_replication_slot('$db', 'pgoutput')`
+	dropSlot    = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '$db'`
+	advanceSlot = `SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots WHERE slot_name = '$db'`
+	// olderProgress gives the progress table its format 2.
+	olderProgress = `ALTER TABLE outbox_relay DROP start_position, DROP checkpoint_at, DROP slot_seen, DROP doubt, DROP state, DROP skipped`
+	recreateSlot  = dropSlot + "; " + createSlot
+	ownPruner     = "pruner.database.user=$pruner"
+	identity      = `ALTER TABLE outbox ADD position bigint GENERATED ALWAYS AS IDENTITY`
+	noConnect     = `REVOKE ALL ON DATABASE $db FROM PUBLIC`
+	// deleteDelivered removes the event of the history, as a cleanup job would.
+	deleteDelivered = `DELETE FROM outbox WHERE payload = '1'`
+	doubt           = `UPDATE outbox_relay SET doubt = 'rows were deleted' WHERE name = '$db' AND mode = 'replication'`
+	automaticRLS    = `CREATE FUNCTION secure() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 		DECLARE t text;
 		BEGIN
 			FOR t IN SELECT object_identity FROM pg_event_trigger_ddl_commands() WHERE object_type = 'table' AND schema_name !~ '^pg_temp' LOOP
@@ -35,7 +43,7 @@ func generate(seed uint64) state {
 	g := &generator{random: rand.New(rand.NewPCG(seed, 0))}
 	g.history, g.checkFirst = history(g.random.IntN(3)), g.random.IntN(2) == 0
 	g.options = g.pick(0.6, "", "mode=polling", "slot.recover=true", "slot.recover=false")
-	g.options = append(g.options, g.pick(0.3, "", "pruner.database.user=$pruner")...)
+	g.options = append(g.options, g.pick(0.3, "", ownPruner)...)
 	if g.history == untouched {
 		g.foreignDatabase()
 	} else {
@@ -66,6 +74,13 @@ const (
 	serialIDOutbox    = `CREATE TABLE outbox (id bigserial PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)`
 )
 
+const (
+	onlyInserts          = ` WITH (publish = 'insert', publish_via_partition_root = true)`
+	publicationOfSchema  = `CREATE PUBLICATION outbox_relay FOR TABLES IN SCHEMA public` + onlyInserts
+	publicationOfColumns = `CREATE PUBLICATION outbox_relay FOR TABLE outbox (id, aggregatetype, aggregateid, type, payload)` + onlyInserts
+	publicationOfRows    = `CREATE PUBLICATION outbox_relay FOR TABLE outbox WHERE (aggregatetype = 'order')` + onlyInserts
+)
+
 // foreignDatabase was built by others, and no relay has run on it.
 func (g *generator) foreignDatabase() {
 	role := g.add(0.7, "", relayRole, relayRole, `CREATE ROLE $relay LOGIN`, `CREATE ROLE $relay LOGIN REPLICATION BYPASSRLS`)
@@ -83,6 +98,7 @@ func (g *generator) foreignDatabase() {
 			`ALTER TABLE outbox ADD position bigserial; ALTER TABLE outbox ALTER position DROP NOT NULL`)
 	}
 	g.add(0.2, "", `ALTER TABLE outbox ENABLE ROW LEVEL SECURITY`,
+		`ALTER TABLE outbox ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`,
 		`ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY writers ON outbox FOR INSERT WITH CHECK (true)`)
 	if role != "" {
 		g.add(0.3, "", `GRANT SELECT ON outbox TO $relay`, `ALTER TABLE outbox OWNER TO $relay`)
@@ -91,7 +107,11 @@ func (g *generator) foreignDatabase() {
 		return
 	}
 	published := g.add(0.5, "", publication, publication, `CREATE PUBLICATION outbox_relay FOR ALL TABLES`, `CREATE PUBLICATION outbox_relay`,
-		`CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'truncate')`, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`)
+		`CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'truncate')`, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`,
+		publicationOfSchema, publicationOfColumns, publicationOfRows)
+	if published == publicationOfSchema || published == publicationOfColumns || published == publicationOfRows {
+		g.since = 15
+	}
 	if published != "" {
 		g.add(0.6, "", createSlot)
 	}
@@ -100,15 +120,25 @@ func (g *generator) foreignDatabase() {
 // damagedDatabase was set up, and changed afterwards.
 func (g *generator) damagedDatabase() {
 	g.add(0.5, "", plainOutbox, partitionedOutbox, plainOutbox+"; "+identity, serialIDOutbox)
+	g.changes = g.pick(0.2, "", "mode=polling", "mode=replication")
+	pruner := "$relay"
+	if slices.Contains(g.options, ownPruner) {
+		pruner = "$pruner"
+	}
+	if g.history == relayed {
+		g.pending = g.random.IntN(2) == 0
+		g.damage = g.pick(0.3, "", deleteDelivered, doubt, `ALTER SEQUENCE IF EXISTS outbox_position_seq RESTART`, advanceSlot, recreateSlot)
+	}
 	for _, dimension := range [][]string{
 		{noConnect, `REVOKE ALL ON outbox FROM $relay`, `REVOKE ALL ON outbox_relay FROM $relay`, `REVOKE UPDATE ON outbox_relay FROM $relay`,
-			`REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM $relay`, `ALTER ROLE $relay NOREPLICATION`, `REVOKE ALL ON outbox FROM $app`},
+			`REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM $relay`, `ALTER ROLE $relay NOREPLICATION`, `REVOKE ALL ON outbox FROM $app`,
+			`REVOKE DELETE ON outbox FROM ` + pruner, `REVOKE ALL ON outbox_pruner FROM ` + pruner},
 		{`ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY`, `ALTER TABLE outbox ENABLE ROW LEVEL SECURITY`,
 			`ALTER TABLE outbox_pruner ENABLE ROW LEVEL SECURITY`},
 		{`ALTER SEQUENCE IF EXISTS outbox_position_seq CACHE 20`, `DROP INDEX IF EXISTS outbox_position_idx`},
 		{`DROP PUBLICATION IF EXISTS outbox_relay`, `DO $$ BEGIN ALTER PUBLICATION outbox_relay DROP TABLE outbox; EXCEPTION WHEN undefined_object THEN END $$`},
 		{dropSlot, dropSlot, dropSlot + "; " + `ALTER ROLE $relay SET default_transaction_read_only = on`},
-		{`DELETE FROM outbox_relay`, `DROP TABLE outbox_relay`, `ALTER TABLE outbox_relay DROP skipped`, `DROP TABLE outbox_pruner`},
+		{`DELETE FROM outbox_relay`, `DROP TABLE outbox_relay`, olderProgress, `DROP TABLE outbox_pruner`},
 	} {
 		g.damage = append(g.damage, g.pick(0.25, "", dimension...)...)
 	}

@@ -66,7 +66,9 @@ func verifyAll(t *testing.T, server *pgserver.Server, states []state) {
 		group.Go(func() error {
 			t.Run(s.name, func(t *testing.T) {
 				on := server
-				if s.since > server.Major() {
+				if s.alone {
+					on = pgtest.New(t, pgserver.Config{})
+				} else if s.since > server.Major() {
 					on = pgtest.SharedSince(t, s.since)
 				}
 				newWorld(t, on, s).verify()

@@ -1,6 +1,8 @@
 package agreement_test
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -8,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -17,7 +20,7 @@ const (
 )
 
 func namedStates() []state {
-	states := slices.Concat(ordinaryStates(), accessStates(), loginStates(), optionStates(), neighborStates(), silentStates(), migrationStates())
+	states := slices.Concat(ordinaryStates(), accessStates(), loginStates(), optionStates(), neighborStates(), silentStates(), lostSlotStates(), migrationStates())
 	for i := range states {
 		states[i].named = true
 	}
@@ -214,6 +217,51 @@ func silentStates() []state {
 			w.configure("database.url="+pooler.Start(w.t, w.db.Server)(w.db.Name), "database.user=postgres")
 		}, exit: 2, says: []string{"-mode polling"}, stop: true},
 	}
+}
+
+// invalidateSlot makes the server remove the WAL that the slot needs.
+func invalidateSlot(w *world) {
+	w.exec(`ALTER SYSTEM SET max_slot_wal_keep_size = 0`, `SELECT pg_reload_conf()`)
+	wait.Until(w.t, timeout, "the slot is invalidated", func(context.Context) error {
+		w.exec(`SELECT pg_logical_emit_message(true, 'filler', '')`, `SELECT pg_switch_wal()`, `CHECKPOINT`)
+		if !w.holds(`SELECT wal_status = 'lost' FROM pg_replication_slots`) {
+			return errors.New("it is still valid")
+		}
+		return nil
+	})
+	w.exec(`ALTER SYSTEM RESET max_slot_wal_keep_size`, `SELECT pg_reload_conf()`)
+}
+
+func lostSlotStates() []state {
+	const accept, grant = `"repair": "UPDATE`, `"repair": "GRANT SELECT`
+	const unnumbered = `ALTER TABLE outbox ADD position bigint, ADD created_at timestamptz DEFAULT now()`
+	states := []state{
+		{name: "invalidated slot", alone: true, prepare: invalidateSlot, checkFirst: true},
+		{name: "invalidated slot, without recovery", alone: true, sql: []string{plainOutbox}, prepare: invalidateSlot, exit: 2, says: []string{"replication slot"}},
+		{name: "lost slot and a deleted checkpoint row", damage: []string{deleteDelivered, dropSlot}, checkFirst: true, says: []string{"was deleted", accept}},
+		{name: "lost slot and a doubted checkpoint", damage: []string{doubt, dropSlot}, checkFirst: true, says: []string{"could miss events", accept}},
+		{name: "lost slot and a doubted checkpoint before polling", damage: []string{doubt, dropSlot}, changes: []string{polling},
+			checkFirst: true, says: []string{"could miss events", accept}},
+		{name: "unpublished rows and a doubted checkpoint", damage: []string{doubt, `ALTER PUBLICATION outbox_relay DROP TABLE outbox`},
+			exit: 2, says: []string{"could miss events"}},
+		{name: "recovery with an older progress table", options: []string{"slot.recover=true"}, damage: []string{olderProgress},
+			checkFirst: true, says: []string{"lacks the columns"}},
+		{name: "advanced slot and no index", damage: []string{advanceSlot, `DROP INDEX outbox_position_idx`}, checkFirst: true, says: []string{`"exit_code": 2`}},
+		{name: "lost slot before polling, without recovery", options: []string{"slot.recover=false"}, sql: []string{plainOutbox, identity}, changes: []string{polling},
+			prepare: func(w *world) {
+				w.setup("")
+				w.exec(dropSlot)
+			}, checkFirst: true, says: []string{"when_needed"}},
+		{name: "doubted checkpoint", damage: []string{doubt}, checkFirst: true, says: []string{"would not survive", accept}},
+		{name: "lost slot and a position without a sequence", sql: []string{plainOutbox, unnumbered}, damage: []string{dropSlot},
+			checkFirst: true, says: []string{"-snapshot.order.by created_at"}},
+		{name: "lost slot and an unreadable outbox", sql: []string{plainOutbox}, damage: []string{`REVOKE ALL ON outbox FROM $relay`, dropSlot},
+			checkFirst: true, says: []string{grant, "when_needed"}},
+	}
+	for i := range states {
+		states[i].history, states[i].pending, states[i].complete = relayed, true, true
+	}
+	return states
 }
 
 // migrate runs -print-ddl=migration as goose does: in one transaction, and split after each line that ends in a semicolon.

@@ -30,10 +30,30 @@ func (w *world) verify() {
 			return
 		}
 	}
+	running, prediction, promised := w.reachWorkingRelay(promised)
+	// The pruner waits for a checkpoint, so the operator heeds the warnings about slot recovery too.
+	for round := 0; len(prediction.unprotected()) > 0 && !promised; round++ {
+		if round == maxRounds {
+			w.t.Fatalf("slot recovery does not work after %d rounds of repairs", round)
+		}
+		running.Stop(w.t)
+		w.awaitIdleSlot()
+		running, prediction, promised = w.reachWorkingRelay(w.repair(prediction.unprotected()))
+	}
+	w.verifyPruner(promised)
+	if w.finally != nil {
+		w.finally(w)
+	}
+}
+
+// reachWorkingRelay follows the repairs until a relay has delivered every event. It returns that relay with its
+// prediction, and whether the last repair was a -setup that exited with 0.
+func (w *world) reachWorkingRelay(promised bool) (*proctest.Relay, report, bool) {
 	for round := 0; ; round++ {
 		prediction := w.check("outbox-relay", w.args...)
-		if w.checkFirst && round == 0 {
+		if w.checkFirst {
 			w.expect(prediction.output)
+			w.checkFirst = false
 		}
 		running := w.launch()
 		result := w.observe(running, &prediction)
@@ -42,14 +62,11 @@ func (w *world) verify() {
 			w.compare("relay", prediction, result)
 		}
 		if result.works {
-			w.verifyDelivery(running)
-			if !prediction.lacksCheckpoint() || promised {
-				w.verifyPruner(promised)
+			// Without its progress row, the relay warns that it cannot notice a slot that was moved.
+			if moved := slices.Contains(w.damage, advanceSlot) || slices.Contains(w.damage, recreateSlot); !moved || len(prediction.unprotected()) == 0 {
+				w.verifyDelivery()
 			}
-			if w.finally != nil {
-				w.finally(w)
-			}
-			return
+			return running, prediction, promised
 		}
 		switch {
 		case promised:
@@ -62,7 +79,7 @@ func (w *world) verify() {
 		if prediction.ExitCode == 0 {
 			promised = w.followRelay(result.cause)
 		} else {
-			promised = w.repair(prediction)
+			promised = w.repair(prediction.errors())
 		}
 	}
 }
@@ -173,12 +190,9 @@ func (r *report) warnsAboutWAL() bool {
 
 const unprotected = "the relay would stream, but is not protected against a lost or replaced slot: "
 
-// lacksCheckpoint reports a warning that slot recovery cannot record progress. A pruner then waits
-// for the relay, which its -check does not do.
-func (r *report) lacksCheckpoint() bool {
-	return slices.ContainsFunc(r.Checks, func(f finding) bool {
-		return strings.HasPrefix(f.Message, unprotected) && (f.Check == "postgresql.failover" || !strings.Contains(f.Message, "read_only"))
-	})
+// unprotected returns the warnings that the relay cannot record its progress.
+func (r *report) unprotected() []finding {
+	return slices.DeleteFunc(r.findings("warning"), func(f finding) bool { return !strings.HasPrefix(f.Message, unprotected) })
 }
 
 // keepsPolling begins the one kind of error with which the relay delivers: it cannot reach the mode that was asked for.
@@ -283,10 +297,10 @@ func (w *world) compare(program string, prediction report, result outcome) {
 	}
 }
 
-// repair executes the repairs of a report's errors. It reports whether the last one was a -setup that exited with 0.
-func (w *world) repair(r report) (promised bool) {
+// repair executes the repairs of some findings. It reports whether the last one was a -setup that exited with 0.
+func (w *world) repair(findings []finding) (promised bool) {
 	var done []string
-	for _, f := range r.errors() {
+	for _, f := range findings {
 		if f.Repair == "" && strings.Contains(f.Message, "with outbox-relay -setup") { // the pruner does not know the relay's options
 			f.Repair = w.setupCommand()
 		}
@@ -360,29 +374,38 @@ func (w *world) runPrintedSQL(out string) {
 }
 
 var (
-	disclaimer = regexp.MustCompile(`(will not be|would not be|are not) (sent|relayed)|never reach the slot|are sent only if`)
+	disclaimer = regexp.MustCompile(`(will not be|would not be|are not) (sent|relayed)|never reach the slot`)
 	rowCount   = regexp.MustCompile(`(\d+) existing rows|(\d+) rows of \S+ predate|"rows_before":(\d+)`)
 )
 
-// excused returns how many of the oldest events a message has said would not be sent.
-func (w *world) excused(printed string) (most int) {
-	for line := range strings.Lines(printed) {
-		if w.complete || !disclaimer.MatchString(line) {
+const unlessRecovered = "are sent only if slot recovery covers the table"
+
+// recovers reports whether the outbox has a checkpoint, and no option turns recovery off.
+func (w *world) recovers() bool {
+	return !slices.Contains(w.options, "slot.recover=false") && w.holds(`SELECT to_regclass('outbox_relay') IS NOT NULL`) &&
+		w.holds(`SELECT EXISTS (SELECT FROM outbox_relay r WHERE to_jsonb(r) ->> 'checkpoint_at' IS NOT NULL)`)
+}
+
+// noteDisclaimers reads the new messages. One that has no count excuses the events that were written before it.
+func (w *world) noteDisclaimers() {
+	for line := range strings.Lines(w.printed.String()[w.examined:]) {
+		if w.complete || !disclaimer.MatchString(line) && (!strings.Contains(line, unlessRecovered) || w.recovers()) {
 			continue
 		}
 		count := w.written
 		if match := rowCount.FindStringSubmatch(line); match != nil {
 			count, _ = strconv.Atoi(strings.Join(match[1:], "")) // only one group has digits
 		}
-		most = max(most, count)
+		w.excused = max(w.excused, count)
 	}
-	return most
+	w.examined = w.printed.Len()
 }
 
 // verifyDelivery requires the events from before the working relay's start.
-func (w *world) verifyDelivery(running *proctest.Relay) {
+func (w *world) verifyDelivery() {
+	w.noteDisclaimers()
 	var events []int
-	for n := w.excused(w.printed.String() + running.Stderr()); n < w.written; n++ {
+	for n := w.excused; n < w.written; n++ {
 		events = append(events, n+1)
 	}
 	wait.Until(w.t, timeout, "every event arrives", func(context.Context) error {
@@ -433,7 +456,7 @@ func (w *world) verifyPruner(promised bool) {
 		if promised || round == maxRounds {
 			w.t.Fatalf("the pruner does not work after %d rounds of repairs (-setup exited with 0: %t): %s", round, promised, result.cause)
 		}
-		w.repair(prediction)
+		w.repair(prediction.errors())
 	}
 	if !promised {
 		return

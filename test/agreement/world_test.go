@@ -44,6 +44,7 @@ const (
 type state struct {
 	name    string
 	since   int      // the oldest version of PostgreSQL that can have this state
+	alone   bool     // it changes the server's settings
 	role    string   // replaces the relay's generated role name
 	sql     []string // run by the superuser
 	options []string // lines of the configuration file
@@ -51,7 +52,9 @@ type state struct {
 	admin   string   // the role that runs the first -setup; the default is the superuser
 
 	history history
+	pending bool           // an event is written after the history, before the damage
 	damage  []string       // SQL that follows the history
+	changes []string       // lines of the configuration file that follow the history
 	prepare func(w *world) // follows the damage
 
 	checkFirst bool // the operator starts with -check, not with -setup
@@ -87,6 +90,8 @@ type world struct {
 	printed   strings.Builder // by the programs, since the history
 	written   int             // events, whose payloads count from 1
 	delivered map[int]bool
+	excused   int // the oldest events, which a message has said would not be sent
+	examined  int // bytes of printed that excused accounts for
 }
 
 func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
@@ -122,7 +127,11 @@ func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
 	w.exec("CREATE ROLE $app LOGIN")
 	w.exec(s.sql...)
 	w.live()
+	if s.pending {
+		w.write("postgres")
+	}
 	w.exec(s.damage...)
+	w.configure(s.changes...)
 	if s.prepare != nil {
 		s.prepare(w)
 	}
@@ -130,7 +139,8 @@ func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
 }
 
 func (s *state) describe() string {
-	return fmt.Sprintf("sql %q, options %q, admin %q, history %d, damage %q, check first: %t", s.sql, s.options, s.admin, s.history, s.damage, s.checkFirst)
+	return fmt.Sprintf("sql %q, options %q, admin %q, history %d, pending event: %t, damage %q, changed options %q, check first: %t",
+		s.sql, s.options, s.admin, s.history, s.pending, s.damage, s.changes, s.checkFirst)
 }
 
 // live goes through the state's history.
@@ -147,12 +157,13 @@ func (w *world) live() {
 			w.t.Fatalf("the history's relay does not work: %+v", result)
 		}
 		if !w.polls() {
-			w.await(`SELECT bool_and(mode = 'replication' AND NOT fresh AND (name LIKE '%:slot' OR checkpoint_at IS NOT NULL)) FROM outbox_relay`)
+			w.await(`SELECT bool_and(mode = 'replication' AND NOT fresh AND (name LIKE '%:slot' OR state ? 'publications')) FROM outbox_relay`)
 		}
 		running.Stop(w.t)
 		w.awaitIdleSlot()
 	}
 	w.printed.Reset()
+	w.excused, w.examined = 0, 0
 }
 
 func (w *world) polls() bool { return strings.Contains(strings.Join(w.options, "\n"), "mode=polling") }
@@ -227,6 +238,7 @@ func (w *world) awaitIdleSlot() {
 // write commits one event to each outbox that exists, and returns their numbers.
 func (w *world) write(role string) (events []int) {
 	w.t.Helper()
+	w.noteDisclaimers()
 	for _, table := range w.tables {
 		if !w.holds("SELECT to_regclass('" + table + "') IS NOT NULL") {
 			continue
