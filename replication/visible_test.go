@@ -289,18 +289,26 @@ func TestFailedCheckWithoutStandbysIsOnlyReported(t *testing.T) {
 
 	db.Exec(t, `ALTER ROLE `+db.Name+` NOLOGIN`)
 	db.Exec(t, killSQL)
-	db.Exec(t, `INSERT INTO outbox VALUES (2)`)
-	h.wantRows(t, done, "2")
-	awaitReport(t, &h.unchecked, "not permitted to log in")
-
-	db.Exec(t, `ALTER ROLE `+db.Name+` LOGIN`)
-	id := 2
-	wait.Until(t, testTimeout, "the check runs again", func(context.Context) error {
+	id := 1
+	relayOne := func() (unchecked error) {
 		id++
 		db.Exec(t, `INSERT INTO outbox VALUES ($1)`, id)
 		h.wantRows(t, done, fmt.Sprint(id))
-		return *h.unchecked.Load()
+		if report := h.unchecked.Load(); report != nil {
+			return *report
+		}
+		return nil
+	}
+	// A slow attempt to connect is first reported as a timeout.
+	wait.Until(t, testTimeout, "the rejection is reported", func(context.Context) error {
+		if err := relayOne(); err == nil || !strings.Contains(err.Error(), "not permitted to log in") {
+			return fmt.Errorf("the report is %v", err)
+		}
+		return nil
 	})
+
+	db.Exec(t, `ALTER ROLE `+db.Name+` LOGIN`)
+	wait.Until(t, testTimeout, "the check runs again", func(context.Context) error { return relayOne() })
 }
 
 // runUntilCleanup is run, but the stream has ended before the test closes it.

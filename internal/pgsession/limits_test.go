@@ -92,8 +92,14 @@ func TestHeartbeatKeepsALockUntilTheConnectionStalls(t *testing.T) {
 	start := func(dsn, application, lockSQL string) (*pgsession.Heartbeat, context.Context) {
 		conn := connect(t, dsn, application)
 		begin(t, conn, pgsession.Tx{}, lockSQL)
-		heartbeat := pgsession.StartHeartbeat("a lock", pgsession.IdleLimit, conn.Ping)
+		pinged := make(chan struct{})
+		signal := sync.OnceFunc(func() { close(pinged) })
+		heartbeat := pgsession.StartHeartbeat("a lock", pgsession.IdleLimit, func(ctx context.Context) error {
+			defer signal()
+			return conn.Ping(ctx)
+		})
 		t.Cleanup(heartbeat.Stop)
+		<-pinged // until then, the heartbeat does not know when the server's timer began
 		held, lose := context.WithCancelCause(t.Context())
 		heartbeat.OnLoss(lose)
 		return heartbeat, held

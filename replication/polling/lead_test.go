@@ -42,7 +42,7 @@ func TestLeaderNamesTheBackendThatLocksItsProgressRow(t *testing.T) {
 	cfg.Log = zerolog.New(log).Level(zerolog.WarnLevel)
 	r := run(t, cfg, newEvents(), newCollector())
 	holder := db.Connect(t)
-	if _, err := holder.Exec(t.Context(), `BEGIN; SELECT FROM outbox_relay FOR UPDATE`); err != nil {
+	if _, err := holder.Exec(t.Context(), `SET application_name = holder; BEGIN; SELECT FROM outbox_relay FOR UPDATE`); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -68,7 +68,7 @@ func TestUnsentBytesAreDiscarded(t *testing.T) {
 			large := largeMessage()
 			src := newSource(large)
 			run := r.start(t, src)
-			conn := <-choking.choked
+			conn := choking.awaitRequest(t, r)
 
 			if name == "session ended" {
 				run.stop(deadline)
@@ -100,7 +100,7 @@ func TestUnsentBytesAreDiscardedWithTLS(t *testing.T) {
 	src := newSource(large)
 	run := r.start(t, src)
 	defer run.stop(deadline)
-	conn := <-choking.choked
+	conn := choking.awaitRequest(t, r)
 	src.silent.Store(true)
 	eventually(t, "the request withdrawn", func() bool { s := r.Status(); return s.Requests == 0 && s.Queued == 1 })
 	wantReset(t, conn, large)
@@ -120,6 +120,14 @@ func newChokedBroker(t *testing.T, secure *tls.Config) (choking *chokedBroker, a
 	return choking, addr
 }
 
+// awaitRequest returns the choked connection, once the producer's status has its request too.
+func (b *chokedBroker) awaitRequest(t *testing.T, r *rig) net.Conn {
+	t.Helper()
+	conn := <-b.choked
+	eventually(t, "the request in flight", func() bool { return r.Status().Requests == 1 })
+	return conn
+}
+
 func largeMessage() *kafka.Message {
 	large := message("a", "key", 0)
 	large.Value = append(large.Value, strings.Repeat(" ", kafka.DefaultMaxRequestSize*3/4)...)
@@ -128,6 +136,9 @@ func largeMessage() *kafka.Message {
 
 func wantReset(t *testing.T, conn net.Conn, large *kafka.Message) {
 	t.Helper()
+	if err := conn.SetReadDeadline(time.Now().Add(deadline)); err != nil {
+		t.Fatal(err)
+	}
 	if n, err := io.Copy(io.Discard, conn); !errors.Is(err, syscall.ECONNRESET) || int(n) > len(large.Value)/2 {
 		t.Errorf("the broker received %d more bytes and then %v, want a reset before the end of the request", n, err)
 	}

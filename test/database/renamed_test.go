@@ -167,9 +167,7 @@ func TestPollingWaitsForAColumnThatIsMissing(t *testing.T) {
 	if _, err := p.WaitLog(wait.Context(t, patience), 0, procs.Field("reason", "table_columns")); err != nil {
 		t.Fatalf("the relay does not wait for the column: %v", err)
 	}
-	if reason := p.AwaitRed(t, patience); !strings.Contains(reason, `no column "payload"`) {
-		t.Errorf("/readyz does not name the column: %s", reason)
-	}
+	p.AwaitRed(t, patience, `no column "payload"`)
 	execAt(t, r.db.DSN, `ALTER TABLE outbox RENAME body TO payload`)
 	r.records(t, "r2")
 	p.Stop(t)

@@ -94,9 +94,7 @@ func TestFailoverSlot(t *testing.T) {
 	p.AwaitReady(t)
 	stop(t, standby)
 	r.insert(t, "r1") // held back until the standby has it
-	if reason := p.AwaitRed(t, patience); !strings.Contains(reason, "synchronized_standby_slots") {
-		t.Errorf("not ready, and why: %s", reason)
-	}
+	p.AwaitRed(t, patience, "synchronized_standby_slots")
 	stop(t, server) // which does not wait for the standby, and ends the stream with an error
 	start(t, server)
 	start(t, standby)

@@ -26,9 +26,7 @@ func TestPublishingNewTenantDoesNotRestoreReadiness(t *testing.T) {
 	d.Exec(`CREATE SCHEMA clone; CREATE TABLE clone.outbox (LIKE outbox INCLUDING ALL);
 		INSERT INTO clone.outbox (id, aggregatetype, aggregateid, type, payload)
 			SELECT gen_random_uuid(), '` + d.AggregateType("public") + `', 'clone', 'created', '{}' FROM generate_series(1, 3)`)
-	if reason := relay.AwaitRed(t, deployment.Timeout); !strings.Contains(reason, "-setup") {
-		t.Errorf("the advice is not -setup: %s", reason)
-	}
+	relay.AwaitRed(t, deployment.Timeout, "-setup")
 	d.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE clone.outbox`)
 	wait.Until(t, deployment.Timeout, "the relay sees the table in the publication", func(context.Context) error {
 		if strings.Contains(relay.Get(t, "/readyz"), "does not include") {
@@ -36,9 +34,7 @@ func TestPublishingNewTenantDoesNotRestoreReadiness(t *testing.T) {
 		}
 		return nil
 	})
-	if reason := relay.AwaitRed(t, deployment.Timeout/10); !strings.Contains(reason, "clone.outbox has no progress row") {
-		t.Errorf("the relay is not ready for another reason: %s", reason)
-	}
+	relay.AwaitRed(t, deployment.Timeout/10, "clone.outbox has no progress row")
 
 	d.SetUp("'" + tables + "'")
 	d.Await(`SELECT done = 3 FROM outbox_relay WHERE outbox = 'clone.outbox'::regclass`)

@@ -135,7 +135,5 @@ func TestFrozenRegistryIsNotBlamedOnBrokers(t *testing.T) {
 	p := r.stream(t, "-value.converter", "avro", "-value.converter.schema.registry.url", frozen.URL)
 	p.AwaitReady(t)
 	r.insert(t, "a")
-	if reason := p.AwaitRed(t, patience); !strings.Contains(reason, "schema registry") {
-		t.Errorf("/readyz does not name the registry: %s", reason)
-	}
+	p.AwaitRed(t, patience, "schema registry")
 }

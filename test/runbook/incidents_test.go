@@ -1,7 +1,9 @@
 package runbook_test
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -101,9 +104,12 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	o.awaitEvent(o.writeOverlapping("dead", 3))
 	o.must(o.Read(deadTopic).WaitFor(o.Context(), []judge.Committed{{ID: gone}, {ID: id}}))
 	o.Exec(`DELETE FROM outbox WHERE id = '` + gone + `'; DELETE FROM audit.ledger WHERE event = '` + gone + `'`)
-	if status := o.relay.Get(o.t, "/status"); !strings.Contains(status, "2 events went to the dead-letter topic") {
-		o.t.Errorf("the headline does not count the dead letters: %s", status)
-	}
+	wait.Until(o.t, deployment.Timeout, "the headline counts the dead letters", func(context.Context) error {
+		if status := o.relay.Get(o.t, "/status"); !strings.Contains(status, "2 events went to the dead-letter topic") {
+			return errors.New(status)
+		}
+		return nil
+	})
 	report := o.MustShell(relayCommand + ` -verify "id = '` + id + `'"`)
 	requireWords(o.t, report, id+`": dead-lettered`, "dead letter in topic "+deadTopic, "RECORD_TOO_LARGE")
 

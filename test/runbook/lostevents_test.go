@@ -152,7 +152,9 @@ func TestManualRecoveryBeforeFirstCheckpoint(t *testing.T) {
 	o.relay.Stop(t)
 	o.AwaitWrites()
 	o.MustShell(`echo slot.recover=true >> outbox-relay.conf`)
+	o.StopWriting() // a delayed writer would run the script into its lock timeout
 	o.ApplyDDL()
+	o.StartWriting()
 	o.AwaitWrites()
 	o.DropSlot()
 	o.Relay().MustEnd(t, exitOperator)
@@ -215,9 +217,7 @@ func testGrantSelect(t *testing.T, s *section) {
 func (o *operator) unpublishForAWhile() {
 	o.t.Helper()
 	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
-	if reason := o.relay.AwaitRed(o.t, deployment.Timeout); !strings.Contains(reason, "publication") {
-		o.t.Fatalf("/readyz reports %s", reason)
-	}
+	o.relay.AwaitRed(o.t, deployment.Timeout, "publication")
 	o.AwaitWrites()
 	o.visit("Repairing the publication")
 	o.relay.AwaitReady(o.t)

@@ -24,7 +24,9 @@ func testReleaseUnprovenRows(t *testing.T, s *section) {
 	o := newManualOperator(t, s, deployment.Config{})
 	oldest := o.Committed()[0].ID
 	o.relay.Stop(t)
+	o.StopWriting()          // a delayed writer would run the setup into its lock timeout
 	o.SetUp("-slot.recover") // the existing rows have no position
+	o.StartWriting()
 	o.relay = o.Relay().Streaming(t)
 	o.awaitCheckpoint()
 	if output := o.MustShell(prunerPass); !strings.Contains(output, "without proof of delivery") {

@@ -70,7 +70,7 @@ func (o *operator) passUndecodableTransaction(recovers bool) {
 	line := o.relay.Await(o.t, mark, "replication session lost, connecting again")
 	advice, _ := procs.LineField(line.Text, "error")
 	o.relay.Kill(o.t)
-	o.Await(`SELECT NOT active FROM pg_replication_slots`)
+	o.Await(`SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'walsender')`)
 	o.Exec(advised(o.t, advice, ""))
 	o.relay = o.Relay().Streaming(o.t)
 	o.awaitEvent(o.write("undecodable", 2, 0))

@@ -1,11 +1,15 @@
 package setup_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/schema"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // pg_dump holds ACCESS SHARE on each table until it ends. A statement that waited for it would block every insert.
@@ -35,7 +39,14 @@ func TestSetupNamesTheBlockingBackend(t *testing.T) {
 	if _, err := dump.Exec(t.Context(), "SET application_name = pg_dump; BEGIN; LOCK outbox IN ACCESS SHARE MODE"); err != nil {
 		t.Fatal(err)
 	}
-	d.setUp("", 1, "holds a lock", fmt.Sprintf(`blocked by backend %d (application "pg_dump"`, dump.PgConn().PID()))
+	want := fmt.Sprintf(`blocked by backend %d (application "pg_dump"`, dump.PgConn().PID())
+	// The lookup must connect before the lock timeout, which a busy machine can prevent.
+	wait.Until(t, proctest.Patience, "-setup names the backend", func(context.Context) error {
+		if out := d.setUp("", 1, "holds a lock"); !strings.Contains(out, want) {
+			return errors.New(out)
+		}
+		return nil
+	})
 }
 
 func TestSetupIndexesLargePartitionsConcurrently(t *testing.T) {

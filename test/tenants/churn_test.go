@@ -49,8 +49,10 @@ func TestTenantsComeAndGo(t *testing.T) {
 				c.step()
 			}
 			c.lockOne(c.add(0))
-			c.add(1) // with slot recovery, that starts one beside the lock
-			c.awaitRounds(int(limit/roundEvery) + 10)
+			c.add(1)                            // with slot recovery, that starts one beside the lock
+			for range limit/roundEvery/10 + 2 { // each wait has its own deadline
+				c.awaitRounds(10)
+			}
 			for _, commit := range c.locks {
 				commit()
 			}
@@ -86,6 +88,7 @@ func (r *rig) judgeAfter(stop func(), ended <-chan error) judge.Report {
 const roundEvery = 100 * time.Millisecond
 
 // steadyLoad writes to a third of the steady tenants in each round, and measures how long their events take.
+// It counts in rounds, so that a stall of the server or of this process is not taken for a pause of the relay.
 type steadyLoad struct {
 	*rig
 	tenants []string
@@ -97,18 +100,18 @@ func (l *steadyLoad) run(ctx context.Context, conn *pgx.Conn) error {
 	ticker := time.NewTicker(roundEvery)
 	defer ticker.Stop()
 	var pending []judge.Committed
-	committedAt := map[string]time.Time{}
+	committedIn := map[string]int{}
 	for round := 0; ctx.Err() == nil; round++ {
 		for i := round % 3; i < len(l.tenants); i += 3 {
 			var id string
 			if err := conn.QueryRow(l.t.Context(), l.eventSQL(l.tenants[i])+` RETURNING id::text`).Scan(&id); err != nil {
 				return err
 			}
-			pending, committedAt[id] = append(pending, judge.Committed{ID: id}), time.Now()
+			pending, committedIn[id] = append(pending, judge.Committed{ID: id}), round
 		}
 		<-ticker.C
 		if pending = l.Consumer.Missing(pending); len(pending) > 0 {
-			l.longest = max(l.longest, time.Since(committedAt[pending[0].ID]))
+			l.longest = max(l.longest, time.Duration(round-committedIn[pending[0].ID]+1)*roundEvery)
 		}
 		l.rounds.Add(1)
 	}

@@ -17,9 +17,7 @@ func TestLockedTenantDelaysNoOther(t *testing.T) {
 			r.requireFlowing()
 		}
 		if mode == polling {
-			if reason := r.relay.AwaitRed(t, deployment.Timeout); !strings.Contains(reason, "t1.outbox") || !strings.Contains(reason, "backend") {
-				t.Errorf("/readyz names neither the table nor the backend: %s", reason)
-			}
+			r.relay.AwaitRed(t, deployment.Timeout, "t1.outbox", "backend")
 			r.requireFlowing()
 		}
 

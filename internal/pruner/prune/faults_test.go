@@ -103,9 +103,6 @@ func TestStalledPrunerIsNotReadyAndGivesWay(t *testing.T) {
 
 	r.daemon(t, onlyInbox)
 	r.until(`SELECT NOT EXISTS (SELECT FROM inbox) FROM pg_sleep(0.2)`)
-	if log := r.log.String(); !strings.Contains(log, `application \"stalled pruner\"`) {
-		t.Errorf("the second pruner did not name the first:\n%s", log)
-	}
 	wait.Until(t, time.Minute, "the pruner names the server", func(context.Context) error {
 		if err := stalled.Ready(); err == nil || !strings.Contains(err.Error(), "lost the connection to PostgreSQL at "+stall.proxy.Addr()) {
 			return fmt.Errorf("its error is %v", err)
@@ -114,6 +111,19 @@ func TestStalledPrunerIsNotReadyAndGivesWay(t *testing.T) {
 	})
 	stall.proxy.Heal()
 	awaitReady(t, stalled)
+}
+
+func TestWaitingPrunerNamesTheHolderOfItsLock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, inboxDDL)
+	r.exec(`SET application_name = holder; SELECT pg_advisory_lock((x'6f627072'::int8 << 32) | 'inbox'::regclass::oid::int8)`)
+	r.daemon(t, onlyInbox)
+	wait.Until(t, time.Minute, "the pruner names the holder", func(context.Context) error {
+		if log := r.log.String(); !strings.Contains(log, `application \"holder\"`) {
+			return errors.New(log)
+		}
+		return nil
+	})
 }
 
 func TestPrunerThatStallsInDDLBlocksNoWriter(t *testing.T) {

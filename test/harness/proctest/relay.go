@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -70,14 +71,19 @@ func (r *Relay) AwaitReady(t testing.TB) {
 	}
 }
 
-// AwaitRed waits until /readyz is red and returns the reasons.
-func (r *Relay) AwaitRed(t testing.TB, within time.Duration) string {
+// AwaitRed waits until /readyz is 503 with all the phrases, and returns the reasons. On a busy
+// machine, a delayed response of PostgreSQL can be a reason before the one that a test has caused.
+func (r *Relay) AwaitRed(t testing.TB, within time.Duration, phrases ...string) (reasons string) {
 	t.Helper()
-	body, err := procs.WaitStatus(wait.Context(t, within), r.Addr, "/readyz", http.StatusServiceUnavailable)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(body)
+	wait.Until(t, within, fmt.Sprintf("/readyz is 503 and says %q", phrases), func(ctx context.Context) error {
+		body, err := procs.WaitStatus(ctx, r.Addr, "/readyz", http.StatusServiceUnavailable)
+		reasons = string(body)
+		if err == nil && slices.ContainsFunc(phrases, func(phrase string) bool { return !strings.Contains(reasons, phrase) }) {
+			return errors.New("it says " + reasons)
+		}
+		return err
+	})
+	return reasons
 }
 
 // Get returns the body of an HTTP endpoint.
