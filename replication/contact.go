@@ -43,7 +43,7 @@ func probeSQL(slot string, pid int32) string {
 // verdict takes effect at the next call, so that a message that has arrived meanwhile is read first.
 func (s *Stream) checkContact(ctx context.Context) error {
 	now := time.Now()
-	s.lease.settle(now)
+	s.lease.settle(now, s.contact.paused)
 	silent := now.Sub(s.wire.lastData())
 	overdue := silent >= s.cfg.Silence
 	s.contact.dead = s.contact.dead && overdue

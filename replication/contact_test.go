@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	senderTimeout    = 10 * time.Second
-	setSenderTimeout = ` SET wal_sender_timeout = '10s'`
+	senderTimeout    = 8 * time.Second
+	setSenderTimeout = ` SET wal_sender_timeout = '8s'`
 	slotInactiveSQL  = `SELECT NOT active FROM pg_replication_slots WHERE slot_name = current_database()`
 )
 

@@ -14,9 +14,9 @@ const (
 // session wal_sender_timeout after the last status update that it received, and does not
 // acknowledge updates. So the lease rests on two indirect proofs:
 //
-//   - A message. A walsender that has had no update for half of the timeout requests one, so any
-//     message that precedes such a request leaves the other half. It counts from when it was sent,
-//     because it may have spent a long time in buffers.
+//   - A message. A walsender that has had no update for half of the timeout requests one, so a
+//     message leaves the other half, unless a request follows it at once: a walsender that was delayed
+//     sends first. It counts from when it was sent, because it may have spent a long time in buffers.
 //   - A probe, over the SQL connection, which finds that the walsender is still there. It shows
 //     that the network works, and updates are sent ten times per timeout. That is for a reader
 //     under backpressure and for a busy walsender, when no new message can be expected.
@@ -30,7 +30,7 @@ type lease struct {
 
 	sent        uint64    // server time of the latest message that is a proof
 	sentBefore  uint64    // of the one before it
-	counted     uint64    // the value of sent that the lease includes
+	counted     uint64    // the one of them that the lease last included
 	requested   bool      // the server has requested an update, and nothing shows that it got one
 	interrupted bool      // the last probe failed
 	trustedFrom time.Time // earlier probes prove nothing
@@ -80,23 +80,25 @@ func (l *lease) keepalive(sent uint64, requested bool) {
 	if !requested {
 		return
 	}
-	// A walsender that was delayed can send one message after the half has passed, just before its request.
-	l.counted = l.sent
 	if limit := l.clock.toLocal(l.sentBefore).Add(l.share(messageShare)); limit.Before(l.until) {
 		l.until = limit
 	}
 }
 
-// settle counts the messages that have arrived.
-func (l *lease) settle(now time.Time) {
-	if l.sent == l.counted {
+// settle counts the messages that have arrived. A paused reader does not know whether a request follows the last one.
+func (l *lease) settle(now time.Time, paused bool) {
+	sent := l.sent
+	if paused {
+		sent = l.sentBefore
+	}
+	if l.requested || sent == l.counted {
 		return
 	}
-	at := l.clock.toLocal(l.sent)
+	at := l.clock.toLocal(sent)
 	if at.After(now) {
 		at = now
 	}
-	l.counted = l.sent
+	l.counted = sent
 	l.renew(at, messageShare)
 }
 

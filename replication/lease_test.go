@@ -31,7 +31,7 @@ func TestLeaseProofs(t *testing.T) {
 		{"nor does the message just before it", func(l *lease) {
 			l.data(stamp(3))
 			l.keepalive(stamp(9), false)
-			l.settle(at(9))
+			l.settle(at(9), false)
 			l.keepalive(stamp(9), true)
 		}, 7.5},
 		{"until the request is answered", func(l *lease) {
@@ -63,10 +63,22 @@ func TestLeaseProofs(t *testing.T) {
 	for _, test := range tests {
 		l := newLease(senderTimeout, clock)
 		test.events(&l)
-		l.settle(at(30))
+		l.settle(at(30), false)
 		if got := l.until.Sub(began).Seconds(); got != test.want {
 			t.Errorf("%s: the lease ends after %v s, want %v s", test.name, got, test.want)
 		}
+	}
+}
+
+func TestPausedReaderDoesNotCountItsLastMessage(t *testing.T) {
+	t.Parallel()
+	began := time.Now()
+	l := newLease(senderTimeout, serverClock{local: began, server: time.UnixMicro(postgresEpoch)})
+	l.data(3e6)
+	l.data(9e6)
+	l.settle(began.Add(10*time.Second), true)
+	if got, want := l.until.Sub(began), 7500*time.Millisecond; got != want {
+		t.Errorf("the lease ends after %s, want %s", got, want)
 	}
 }
 

@@ -211,6 +211,9 @@ func (s *Stream) copyData(ctx, stop context.Context, data []byte, h Handler) err
 	case len(data) == keepalive && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 		reply := data[keepalive-1] != 0
 		s.lease.keepalive(binary.BigEndian.Uint64(data[9:]), reply)
+		if reply { // the lease may have become shorter
+			s.observer.Leased(s.lease.until)
+		}
 		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), reply, h)
 	}
 	return human("protocol", fmt.Errorf("read from slot %q: invalid replication protocol message of %d bytes after %s", s.slot, len(data), s.received))
