@@ -51,20 +51,16 @@ func Mode(conn *pgx.Conn, sql string) pgx.QueryExecMode {
 	return pgx.QueryExecModeExec
 }
 
-// PlanCacheMode is the setting that, with the value GenericPlans, keeps PostgreSQL from planning a prepared
-// statement again for its parameters. It would do so for each list of tables.
-const (
-	PlanCacheMode = "plan_cache_mode"
-	GenericPlans  = "force_generic_plan"
-)
+const planCacheMode, forceGenericPlan = "plan_cache_mode", "force_generic_plan"
 
-// ForMonitoring is for a connection that only repeats queries of the catalog. If it is direct, it uses GenericPlans and no JIT.
+// ForMonitoring is for a connection that only repeats queries of the catalog. If it is direct, it plans
+// each prepared one once instead of for each list of tables, and uses no JIT.
 func (dial Dialer) ForMonitoring(ctx context.Context) (*pgx.Conn, error) {
 	conn, err := dial(ctx)
 	if err != nil || !Direct(conn.PgConn()) {
 		return conn, err
 	}
-	if _, err := conn.Exec(ctx, "SET "+PlanCacheMode+" = "+GenericPlans+"; SET jit = off"); err != nil {
+	if _, err := conn.Exec(ctx, "SET "+planCacheMode+" = "+forceGenericPlan+"; SET jit = off"); err != nil {
 		Close(conn) //nolint:errcheck // the first error is the cause
 		return nil, err
 	}

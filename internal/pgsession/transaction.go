@@ -32,6 +32,8 @@ type Tx struct {
 	Timeout time.Duration
 	// Settings apply until the transaction ends. Every supported version of PostgreSQL must have them.
 	Settings Settings
+	// GenericPlans keeps a direct connection from planning a prepared statement again for its parameters.
+	GenericPlans bool
 }
 
 // Run runs do in the transaction, and commits unless do fails. do must use the context that it is given.
@@ -79,6 +81,9 @@ func (t Tx) pinSQL(direct bool) string {
 		settings["lock_timeout"] = Milliseconds(t.LockTimeout)
 	}
 	if direct {
+		if t.GenericPlans {
+			settings[planCacheMode] = forceGenericPlan
+		}
 		return extraSQL(settings)
 	}
 	return LocalSQL(settings)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,10 +33,8 @@ type batchFrame struct{ before, after []Statement }
 var directFrame, proxiedFrame = newBatchFrame(true), newBatchFrame(false)
 
 func newBatchFrame(direct bool) batchFrame {
-	tx := pgsession.Tx{Settings: maps.Clone(settings), LockTimeout: tableLockTimeout}
-	if direct { // the planner overrates a generic plan with a parameter in LIMIT, and would plan each read again
-		tx.Settings[pgsession.PlanCacheMode] = pgsession.GenericPlans
-	}
+	// The planner overrates a generic plan with a parameter in LIMIT, and would plan each read again.
+	tx := pgsession.Tx{Settings: settings, LockTimeout: tableLockTimeout, GenericPlans: true}
 	begin, pin, commit := tx.BatchSQL(direct)
 	return batchFrame{before: []Statement{{SQL: begin}, {SQL: pin}}, after: []Statement{{SQL: commit}}}
 }
@@ -122,13 +119,14 @@ func Within(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do f
 }
 
 // catalogSettings allow sequential scans. Without them, listing the tables scans an index once for each schema.
-var catalogSettings = pgsession.Settings{"row_security": "off", "jit": "off", pgsession.PlanCacheMode: pgsession.GenericPlans}
+var catalogSettings = pgsession.Settings{"row_security": "off", "jit": "off"}
 
 // OnCatalog is Within for reads of the catalog and the progress table.
 func OnCatalog(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
 	ctx, cancel := Bound(ctx)
 	defer cancel()
-	return Classify(pgsession.Tx{ReadOnly: true, Timeout: Timeout, LockTimeout: lockTimeout, Settings: catalogSettings}.Run(ctx, conn, do))
+	tx := pgsession.Tx{ReadOnly: true, Timeout: Timeout, LockTimeout: lockTimeout, Settings: catalogSettings, GenericPlans: true}
+	return Classify(tx.Run(ctx, conn, do))
 }
 
 // commitTimeout is how long AwaitingCommit waits for a synchronous standby.
