@@ -62,8 +62,10 @@ func (w *world) reachWorkingRelay(promised bool) (*proctest.Relay, report, bool)
 			w.compare("relay", prediction, result)
 		}
 		if result.works {
-			// Without its progress row, the relay warns that it cannot notice a slot that was moved.
-			if moved := slices.Contains(w.damage, advanceSlot) || slices.Contains(w.damage, recreateSlot); !moved || len(prediction.unprotected()) == 0 {
+			// A relay that cannot use the progress table notices a moved slot only after the next repair.
+			moved := slices.Contains(w.damage, advanceSlot) || slices.Contains(w.damage, recreateSlot)
+			blind := slices.ContainsFunc(prediction.unprotected(), func(f finding) bool { return strings.Contains(f.Message, "public.outbox_relay") })
+			if promised || !moved || !blind {
 				w.verifyDelivery()
 			}
 			return running, prediction, promised

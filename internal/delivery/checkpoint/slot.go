@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -74,8 +75,8 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	return s.startRecovery(ctx, rows, cause)
 }
 
-// WouldRecover reports whether the next start would begin a recovery because an idle slot is beyond its stored limit,
-// provided that some table cannot be tracked.
+// WouldRecover reports whether the next start would begin a recovery, because an idle slot is beyond its stored limit
+// and a table with a progress row cannot be tracked.
 func WouldRecover(ctx context.Context, shared progress.Config) (bool, error) {
 	cfg := config{shared}
 	return pgsession.Query(ctx, cfg.Dial, query.Timeout, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
@@ -87,7 +88,15 @@ func WouldRecover(ctx context.Context, shared progress.Config) (bool, error) {
 			return false, err
 		}
 		record, err := cfg.store().LoadSlotRecord(ctx, conn)
-		return record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)), err
+		if err != nil || !record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)) {
+			return false, err
+		}
+		found, err := survey.Outboxes(ctx, conn, &cfg.Config)
+		if err != nil {
+			return false, err
+		}
+		rows, err := cfg.loadLive(ctx, conn)
+		return len(found.Ready) < len(rows), err // each ready table has a row
 	})
 }
 
