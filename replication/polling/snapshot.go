@@ -56,7 +56,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 	case row.Fresh && !s.cfg.Before:
 		last, message = row.Done, "rows that were in the table before polling was set up are not sent"
 	case !row.Fresh && s.cfg.Before && !row.State.Snapshotted:
-		message = "snapshot.mode initial has no effect after the first start, so rows that predate the setup are not sent now"
+		message = "snapshot.mode has no effect after the first start, so rows that predate the setup are not sent now"
 		if row.Start != nil {
 			last = *row.Start
 		}

@@ -96,7 +96,7 @@ func (s *Settings) checkPolling() error {
 	}
 	// when_needed is the repair for a slot that is lost before the switch to polling.
 	if mode := s.Relay.Replication.Snapshot; mode == start.InitialOnly || mode == start.Always {
-		return fmt.Errorf("snapshot.mode: %s is not supported in polling mode; use %s or %s", mode, start.NoData, start.Initial)
+		return fmt.Errorf("snapshot.mode: %s is not supported in polling mode; use %s, %s or %s", mode, start.NoData, start.Initial, start.WhenNeeded)
 	}
 	return nil
 }
