@@ -1,11 +1,17 @@
 package recovery_test
 
 import (
+	"context"
+	"strings"
 	"testing"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -34,6 +40,43 @@ func TestPublicationDroppedAndRecreated(t *testing.T) {
 		r.Exec(createPublicationSQL)
 		r.restartAndRecover()
 	})
+}
+
+// A standby acquires the slot for a moment when a recovery begins. The stream must still resume after the rows that it cannot decode.
+func TestRecoveryAdvancesASlotThatWasInUse(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{FakeKafka: true})
+	r.Exec(dropPublicationSQL)
+	r.awaitLog(0, `no longer exists; run:`)
+	release := r.holdSlot()
+	r.AwaitWrites()
+	r.Exec(createPublicationSQL)
+	r.awaitLog(0, "cannot be advanced past the polled events yet")
+	release()
+	r.awaitLog(0, "slot recovery complete")
+	r.AwaitWrites()
+	r.RequireDelivered()
+	r.requireNewestLast()
+	if recoveries := strings.Count(r.relay.Stderr(), "slot recovery started"); recoveries != 1 {
+		t.Errorf("%d recoveries, want 1", recoveries)
+	}
+}
+
+// holdSlot acquires the slot, without decoding or confirming anything.
+func (r *rig) holdSlot() (release func()) {
+	r.t.Helper()
+	slot := deployment.Query[string](r.Deployment, `SELECT slot_name::text FROM pg_replication_slots`)
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names 'unused'"}}
+	wait.Until(r.t, deployment.Timeout, "the slot is acquired", func(ctx context.Context) error {
+		conn, err := pgconn.Connect(ctx, r.AdminURL()+"&replication=database")
+		if err != nil {
+			return err
+		}
+		release = func() { conn.Close(context.Background()) } //nolint:errcheck // the server frees the slot in any case
+		r.t.Cleanup(release)
+		return pglogrepl.StartReplication(ctx, conn, slot, pgtest.FarAhead, options)
+	})
+	return release
 }
 
 // restartAndRecover requires a new relay to send what the stream lacks, in order, and to stream again.

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,10 +38,14 @@ func (s *Settings) requirePublished(ctx context.Context) error {
 	}
 	err = unpublished(&config, *facts, polled)
 	needsSlot := func(t start.Table) bool { return t.Chosen && t.Published && !slices.Contains(polled, t.OID) }
-	if bypassed && facts.Slot != nil && !facts.Slot.Active && !slices.ContainsFunc(facts.Tables, needsSlot) {
-		err = errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
+	switch {
+	case !bypassed || facts.Slot == nil || slices.ContainsFunc(facts.Tables, needsSlot):
+		return err
+	case facts.Slot.Active: // usually a standby that has not noticed the recovery yet
+		return cmp.Or(err, replication.Transient.Problem("slot_active",
+			"replication slot %q is in use by backend %d, so it cannot be advanced past the polled events yet", config.Slot, facts.Slot.ActivePID))
 	}
-	return err
+	return errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
 }
 
 // unpublished returns why new rows of some of the given tables would not reach the slot whole, or nil.
