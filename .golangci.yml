@@ -8,7 +8,7 @@ run:
   timeout: 30m
 issues:
   # Only lines added or changed since this release are linted.
-  new-from-rev: "85919e6" # unquoted, YAML reads it as a number
+  new-from-rev: "a9bb54dd"
   max-issues-per-linter: 0
   max-same-issues: 0
 linters:

@@ -3,8 +3,8 @@ package outboxrelay
 import (
 	"errors"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // These errors correspond to the binary's exit codes. Test for them with [errors.Is].

@@ -21,27 +21,28 @@ var layers = [][]string{
 	{"cmd"},
 	{".", "outboxtest", "internal/command"},
 	{"internal/service"},
-	{"internal/config/settings"},
+	{"internal/settings"},
 	{"internal/config/debezium", "internal/pruner/prunerconfig"},
 	{"internal/setup/provision"},
-	{"internal/setup/check", "internal/delivery/verify", "internal/pruner", "internal/engine/statuspage"},
+	{"internal/setup/check", "internal/verify", "internal/pruner", "internal/engine/statuspage"},
 	{"internal/engine/relay"},
 	{"internal/engine/health"},
 	{"internal/engine/source"},
 	{"internal/engine/pipeline"},
 	{"internal/engine"},
 	{"replication/polling"},
-	{"internal/delivery/checkpoint", "internal/setup/ddl"},
-	{"internal/survey", "replication/start"},
+	{"internal/progress/checkpoint", "internal/setup/ddl"},
+	{"internal/progress/eligibility", "replication/start"},
 	{"internal/progress"},
-	{"internal/cursor"},
-	{"internal/query", "internal/process", "router/registry"},
+	{"internal/progress/cursor"},
+	{"internal/progress/pinnedsql", "internal/process", "router/registry"},
 	{"internal/config", "router/kafka"},
-	{"internal/process/daemon", "internal/delivery/receipt"},
+	{"internal/process/daemon", "internal/kafka/receipt"},
 	{"replication", "router"},
-	{"internal/dbstate", "internal/visibility", "internal/setup/report"},
-	{"internal/repair", "internal/pgsession", "schema", "offsets"},
-	{"internal"}, // utilities
+	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},
+	{"internal/base/repair", "internal/postgres/pgsession", "schema", "offsets"},
+	{"internal/postgres", "internal/kafka", "internal/auth", "internal/process/metricdesc"},
+	{"internal/base"},
 }
 
 // layerOf returns -1 for a directory that is in no layer.
@@ -74,7 +75,7 @@ func readSources(t *testing.T) (sources []source) {
 			return err
 		case entry.IsDir() && name != ".":
 			top, _, _ := strings.Cut(name, "/")
-			if layer, _ := layerOf(top); layer < 0 || entry.Name() == "testdata" {
+			if layer, _ := layerOf(top); (layer < 0 && top != "internal") || entry.Name() == "testdata" {
 				return fs.SkipDir
 			}
 		case path.Ext(name) == ".sql":
@@ -120,14 +121,18 @@ func TestImportsPointOneWay(t *testing.T) {
 	t.Parallel()
 	// These files keep released names of package polling working.
 	wrappers := []string{"replication/polling/checkpoint.go", "replication/polling/renumber.go"}
+	aboveReplication := []string{"internal/progress/checkpoint", "internal/kafka/receipt", "internal/verify"}
 	for _, s := range readSources(t) {
 		from, fromEntry := layerOf(s.dir())
+		if from < 0 {
+			t.Errorf("%s is in no layer", s.path)
+		}
 		for _, imported := range s.imports {
 			if to, toEntry := layerOf(imported); to <= from && toEntry != fromEntry {
 				t.Errorf("%s imports %s, which is not in a later layer", s.path, imported)
 			}
-			if strings.HasPrefix(s.path, "replication/") && strings.HasPrefix(imported, "internal/delivery/") && !slices.Contains(wrappers, s.path) {
-				t.Errorf("%s imports %s, but internal/delivery builds on replication", s.path, imported)
+			if strings.HasPrefix(s.path, "replication/") && slices.Contains(aboveReplication, imported) && !slices.Contains(wrappers, s.path) {
+				t.Errorf("%s imports %s, which builds on replication", s.path, imported)
 			}
 		}
 	}
@@ -142,24 +147,24 @@ func TestSQLStaysInItsHome(t *testing.T) {
 		homes   []string // directories or files
 	}{
 		{"queries pg_class; describe tables with dbstate", `\bpg_class\b`, []string{
-			"internal/dbstate",
+			"internal/postgres/dbstate",
 			"internal/progress",                                    // access to the progress table, and the tables that its rows name
-			"internal/cursor",                                      // changes of a sequence, in the same statement as its value
+			"internal/progress/cursor",                             // changes of a sequence, in the same statement as its value
 			"internal/pruner/catalog",                              // the order of these queries is part of the proof
 			"internal/pruner/prune/setup.go", "internal/setup/ddl", // scripts that run without our programs
 		}},
-		{"begins a transaction; use pgsession.Tx", `ISOLATION LEVEL`, []string{"internal/pgsession"}},
+		{"begins a transaction; use pgsession.Tx", `ISOLATION LEVEL`, []string{"internal/postgres/pgsession"}},
 		{"queries a position's sequence; use dbstate.Position", `\b(seqcache|seqincrement)\b`, []string{
-			"internal/dbstate", "internal/cursor",
+			"internal/postgres/dbstate", "internal/progress/cursor",
 		}},
-		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|<>|!=|IS|IN|NOT|WHEN)|invalidation_reason`, []string{"internal/dbstate"}},
+		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|<>|!=|IS|IN|NOT|WHEN)|invalidation_reason`, []string{"internal/postgres/dbstate"}},
 		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
 			"internal/pruner/catalog", "internal/setup/ddl",
 		}},
 		{"touches the progress table; add a method to progress.Store",
 			`\b(gap_lo|gap_hi|lease_until|start_position|checkpoint_at|slot_seen)\b|SET (mode|done|fresh|owner) =`, []string{
 				"internal/progress",
-				"internal/dbstate/lookalike.go", // recognizes the table by a column
+				"internal/postgres/dbstate/lookalike.go", // recognizes the table by a column
 			}},
 	} {
 		pattern := regexp.MustCompile(rule.pattern)
@@ -180,7 +185,7 @@ func TestOnlyPgsessionConnects(t *testing.T) {
 		}
 	}
 	// The replication connection has a socket of its own, with the configuration and the settings of pgsession.
-	if want := []string{"internal/pgsession/conn.go", "replication/connect.go"}; !slices.Equal(connecting, want) {
+	if want := []string{"internal/postgres/pgsession/conn.go", "replication/connect.go"}; !slices.Equal(connecting, want) {
 		t.Errorf("%q open connections, want only %q", connecting, want)
 	}
 }

@@ -3,11 +3,11 @@ package outboxrelay
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/internal/service"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // Pruner deletes expired outbox rows once their delivery is proven, like the outbox-pruner binary.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/service"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 const module = "github.com/outbox-relay/outbox-relay"

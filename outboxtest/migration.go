@@ -3,7 +3,7 @@ package outboxtest
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // MigrationSQL returns what outbox-relay -print-ddl=migration prints for the options, which may be nil.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 )
 
 // Retryable reports whether reconnecting may help. Authentication and TLS errors count once the relay has streamed.

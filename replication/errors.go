@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // Class says who can mend an error.

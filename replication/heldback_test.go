@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 )
 
 // TestStandbyThatIsAwaitedEndsNoRelay: while a standby of synchronized_standby_slots is away, PostgreSQL warns of it, and

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // deniedLogin adds the repair to a login that failed with insufficient_privilege. That SQLSTATE has several

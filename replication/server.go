@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/visibility"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 )
 
 // serverState is what a stream knows about its server.

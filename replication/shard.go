@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 )
 
 // Shard selects one relay's part of a sharded outbox: the rows whose key hashes to Index modulo Count. The zero value

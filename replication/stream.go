@@ -30,7 +30,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/visibility"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 )
 
 // The stream passes a transaction on only once a snapshot of the server shows it as ended. One

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 )
 
 // wireBuffer is what one read of the socket may bring: about 600 rows of 400

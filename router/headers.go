@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outbox-relay/outbox-relay/internal/eventheaders"
+	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 

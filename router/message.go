@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // Every option that the importer can set exists.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 const jsonConverterLine = "value.converter=org.apache.kafka.connect.json.JsonConverter\n"

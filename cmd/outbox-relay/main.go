@@ -6,12 +6,12 @@ import (
 	"context"
 
 	"github.com/outbox-relay/outbox-relay/internal/command"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/webserver"
 	"github.com/outbox-relay/outbox-relay/internal/service"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // version is stamped by the linker.

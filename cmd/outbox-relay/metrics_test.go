@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/test/harness/metricdoc"
 )
 

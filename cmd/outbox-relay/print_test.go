@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outbox-relay/outbox-relay/internal/command"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // settingsOf is every option's value after parsing, but for those that only ask

@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // Run runs the command that the arguments select, or serve if they select none.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // printConfig is -config.print: everything that is set, whatever it was set by, as one

@@ -3,7 +3,7 @@ package command
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // recoveryInEffect reports whether a relay with these options would recover a lost slot. If the

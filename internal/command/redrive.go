@@ -6,10 +6,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
+	"github.com/outbox-relay/outbox-relay/internal/verify"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )

@@ -13,12 +13,12 @@ import (
 
 	"github.com/mattn/go-isatty"
 
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
+	"github.com/outbox-relay/outbox-relay/internal/verify"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 )
 

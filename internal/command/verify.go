@@ -18,13 +18,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/config/settings"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
+	"github.com/outbox-relay/outbox-relay/internal/verify"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )

@@ -3,7 +3,7 @@ package progress
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 func (s Store) ReusedPositions(t *cursor.Table, row *Row, reason string) error {
@@ -43,7 +43,7 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 			continue
 		}
 		// One transaction per table bounds the locks.
-		err := query.OnTable(ctx, conn, func(ctx context.Context) error {
+		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) error {
 			t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
 			if err != nil {
 				return err

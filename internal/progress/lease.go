@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -53,7 +53,7 @@ func (s Store) checkpointSQL(mode Mode) string {
 // Take acquires the progress rows of tables, and returns them with their previous Owner and XID.
 // It returns none if another relay holds the lease. A leader calls it again for tables that join later.
 func (s Store) Take(ctx context.Context, conn *pgx.Conn, mode Mode, lease time.Duration, tables []uint32) (taken map[uint32]*Row, err error) {
-	err = query.Pinned(ctx, conn, func(ctx context.Context) error {
+	err = pinnedsql.Pinned(ctx, conn, func(ctx context.Context) error {
 		before, err := s.loadRows(ctx, conn, s.LoadSummary, mode, tables)
 		if err != nil {
 			return err
@@ -100,7 +100,7 @@ func (s Store) loadRows(ctx context.Context, conn *pgx.Conn, load func(context.C
 	found := make(map[uint32]*Row, len(tables))
 	for _, r := range rows {
 		if r.Halted != "" {
-			return nil, query.Changed(errors.New(r.Halted))
+			return nil, pinnedsql.Changed(errors.New(r.Halted))
 		}
 		if _, isWanted := slices.BinarySearch(wanted, r.OID); isWanted {
 			found[r.OID] = &r
@@ -110,7 +110,7 @@ func (s Store) loadRows(ctx context.Context, conn *pgx.Conn, load func(context.C
 		return nil, err
 	}
 	if len(found) == 0 || len(found) != len(tables) {
-		return nil, query.Changed(errors.New("an outbox table or its progress row was removed while the lease was acquired"))
+		return nil, pinnedsql.Changed(errors.New("an outbox table or its progress row was removed while the lease was acquired"))
 	}
 	for _, r := range found {
 		if r.Mode != string(mode) { // it was added after Tidy
@@ -122,12 +122,12 @@ func (s Store) loadRows(ctx context.Context, conn *pgx.Conn, load func(context.C
 
 // Leader returns the other relay that holds the lease, and for how long. held is false if none does.
 func (s Store) Leader(ctx context.Context, conn *pgx.Conn) (owner string, left time.Duration, held bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
 	defer cancel()
 	err = conn.QueryRow(ctx, s.fill(`SELECT coalesce(owner, ''), greatest(lease_until - clock_timestamp(), '0') FROM $progress
 		WHERE name = $1 AND `+leasedSQL+` ORDER BY lease_until DESC LIMIT 1`), s.Relay, s.Owner).Scan(&owner, &left)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		return "", 0, false, query.Classify(fmt.Errorf("look up the lease: %w", err))
+		return "", 0, false, pinnedsql.Classify(fmt.Errorf("look up the lease: %w", err))
 	}
 	return owner, left, err == nil, nil
 }

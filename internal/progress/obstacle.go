@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -34,7 +34,7 @@ func (s Store) FindObstacle(ctx context.Context, conn *pgx.Conn, row *Row) (none
 	t, err := s.describe(ctx, conn, row.OID)
 	if errors.Is(err, pgx.ErrNoRows) {
 		if dropped, err := Dropped(ctx, conn, []uint32{row.OID}); len(dropped) > 0 || err != nil {
-			return none, cmp.Or(err, query.Changed(errors.New("an outbox table was dropped while its checkpoint was checked")))
+			return none, cmp.Or(err, pinnedsql.Changed(errors.New("an outbox table was dropped while its checkpoint was checked")))
 		}
 		return Obstacle{Reason: fmt.Sprintf("the table with OID %d no longer has a column %s that owns a sequence", row.OID, s.Position)}, nil
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // Write is the progress to store in one row.
@@ -67,7 +67,7 @@ func (s Store) saveAll(ctx context.Context, conn *pgx.Conn, writes []Write) erro
 	sql := s.fill(saveAllSQL + optional + saveAllSourceSQL)
 	tag, err := conn.Exec(ctx, sql, pgsession.Mode(conn, sql), s.Relay, s.Owner, oids, versions, lease, begun, done, gapLo, gapHi, state, skipped)
 	if err != nil {
-		return query.Classify(fmt.Errorf("record the progress in %s: %w", s.Table, err))
+		return pinnedsql.Classify(fmt.Errorf("record the progress in %s: %w", s.Table, err))
 	}
 	if tag.RowsAffected() != int64(len(writes)) {
 		return ErrLeaseLost
@@ -85,7 +85,7 @@ func (s Store) setAll(ctx context.Context, conn *pgx.Conn, rows []*StoredRow, as
 		WHERE name = $1 AND owner = $2 AND outbox = table_oid::regclass AND version = expected`)
 	tag, err := conn.Exec(ctx, sql, append([]any{pgsession.Mode(conn, sql), s.Relay, s.Owner, oids, versions}, args...)...)
 	if err != nil {
-		return query.Classify(fmt.Errorf("update %s: %w", s.Table, err))
+		return pinnedsql.Classify(fmt.Errorf("update %s: %w", s.Table, err))
 	}
 	if tag.RowsAffected() != int64(len(rows)) {
 		return ErrLeaseLost
@@ -124,7 +124,7 @@ func (s Store) ReleaseAll(ctx context.Context, conn *pgx.Conn, writes []Write, m
 	_, err := conn.Exec(ctx, s.fill(`UPDATE $progress SET `+releaseSQL+`$3 WHERE name = $1 AND (owner = $2 OR mode <> $3) AND `+droppedSQL),
 		s.Relay, s.Owner, string(mode))
 	if err != nil {
-		return query.Classify(fmt.Errorf("update %s: %w", s.Table, err))
+		return pinnedsql.Classify(fmt.Errorf("update %s: %w", s.Table, err))
 	}
 	if !slices.ContainsFunc(writes, func(w Write) bool { return w.Row.mode != mode }) {
 		return nil
@@ -138,9 +138,9 @@ func (s Store) requireMode(ctx context.Context, conn *pgx.Conn, mode Mode) error
 	err := conn.QueryRow(ctx, s.fill(`SELECT EXISTS (SELECT FROM $progress WHERE name = $1 AND mode <> $2)`), s.Relay, string(mode)).Scan(&leftOut)
 	switch {
 	case err != nil:
-		return query.Classify(fmt.Errorf("read %s: %w", s.Table, err))
+		return pinnedsql.Classify(fmt.Errorf("read %s: %w", s.Table, err))
 	case leftOut:
-		return query.Changed(fmt.Errorf("the set of outbox tables changed during the switch to %s", mode))
+		return pinnedsql.Changed(fmt.Errorf("the set of outbox tables changed during the switch to %s", mode))
 	}
 	return nil
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -95,5 +95,5 @@ func (s Store) Touch(ctx context.Context, conn *pgx.Conn) (barrier pglogrepl.LSN
 	if err != nil {
 		return 0, fmt.Errorf("update %s: %w", s.Table, err)
 	}
-	return query.CurrentLSN(ctx, conn)
+	return pinnedsql.CurrentLSN(ctx, conn)
 }

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // PostgreSQL rewrites a changed array as a whole. Waiting in proportion to its length bounds
@@ -58,27 +58,27 @@ const (
 
 // Update returns the statement that stores r, which returns a row if the lease was still held.
 // The caller increments the version after the commit. If the statement fails, only release may follow.
-func (s *StoredRow) Update(store Store, r Record) (_ query.Statement, err error) {
+func (s *StoredRow) Update(store Store, r Record) (_ pinnedsql.Statement, err error) {
 	v, err := s.changes(r)
 	if err != nil {
-		return query.Statement{}, err
+		return pinnedsql.Statement{}, err
 	}
 	sql := saveSQL
 	params := [][]byte{
-		[]byte(store.Relay), query.Integer(int64(s.oid)), []byte(store.Owner), query.Integer(s.Version),
+		[]byte(store.Relay), pinnedsql.Integer(int64(s.oid)), []byte(store.Owner), pinnedsql.Integer(s.Version),
 		interval(r.Lease), strconv.AppendBool(nil, r.Begun), v.done, v.gapLo, v.gapHi,
 	}
 	if s.Migrated {
 		sql, params = sql+saveOptionalSQL, append(params, v.state, v.skipped)
 	}
-	return query.Statement{SQL: store.fill(sql + ownedSQL + " RETURNING 1"), Params: params}, nil
+	return pinnedsql.Statement{SQL: store.fill(sql + ownedSQL + " RETURNING 1"), Params: params}, nil
 }
 
 // Renew is Update for the lease alone.
-func (s *StoredRow) Renew(store Store, lease time.Duration) query.Statement {
-	return query.Statement{
+func (s *StoredRow) Renew(store Store, lease time.Duration) pinnedsql.Statement {
+	return pinnedsql.Statement{
 		SQL:    store.fill(`UPDATE $progress SET version = version + 1, lease_until = clock_timestamp() + $5::interval` + ownedSQL + " RETURNING 1"),
-		Params: [][]byte{[]byte(store.Relay), query.Integer(int64(s.oid)), []byte(store.Owner), query.Integer(s.Version), interval(lease)},
+		Params: [][]byte{[]byte(store.Relay), pinnedsql.Integer(int64(s.oid)), []byte(store.Owner), pinnedsql.Integer(s.Version), interval(lease)},
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *StoredRow) changes(r Record) (v columns, err error) {
 	gapsChanged := s.Urgent || !slices.Equal(gaps, s.gaps)
 	s.Deferred = gapsChanged && !r.Complete && !s.due(len(gaps), len(s.gaps), s.gapsAt, delayPerGap)
 	if !s.Deferred {
-		v.done = query.Integer(r.Cursor.Done)
+		v.done = pinnedsql.Integer(r.Cursor.Done)
 		if v.state, err = r.State.Encode(r.Cursor.Anchor); err != nil {
 			return v, err
 		}

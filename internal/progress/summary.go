@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -65,7 +65,7 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 
 // ModeOf connects and returns the mode of the progress rows.
 func ModeOf(ctx context.Context, cfg Config) (Mode, error) {
-	summary, err := pgsession.Query(ctx, cfg.Dial, query.Timeout, StoreOf(&cfg).Summarize)
+	summary, err := pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, StoreOf(&cfg).Summarize)
 	return summary.Mode, err
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -28,7 +28,7 @@ const lockTimeout = 2 * time.Second
 // if a row has changed since it was loaded, and an error of class Human if a table may lack events.
 // suspected says which tables may have rows that bypassed the stream.
 func (s Store) ToPolling(ctx context.Context, conn *pgx.Conn, rows []Row, cause RecoveryCause, suspected func(*Row) bool) error {
-	err := query.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
+	err := pinnedsql.Within(ctx, conn, lockTimeout, func(ctx context.Context) (err error) {
 		if err := s.Tidy(ctx, conn, nil); err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (s Store) rowToPolling(ctx context.Context, conn *pgx.Conn, row *Row, r Rec
 		return ErrModeChanged
 	}
 	var bypassed bool
-	locked, err := query.UnlessLocked(ctx, conn, func() (err error) {
+	locked, err := pinnedsql.UnlessLocked(ctx, conn, func() (err error) {
 		bypassed, err = s.prepare(ctx, conn, row, r)
 		return err
 	})

@@ -3,7 +3,7 @@ package progress_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 )
 
 func TestVerifyReplacesAnOutdatedDescription(t *testing.T) {

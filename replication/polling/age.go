@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -85,16 +85,16 @@ func (s *Source) sampleBacklog(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	for _, o := range s.outboxes {
 		if !o.available() || o.idle() || time.Since(o.ages.sampledAt) < sightingEvery {
 			continue
 		}
 		highest := o.read.Done
-		err := query.Transact(ctx, s.conn, query.Statement{
+		err := pinnedsql.Transact(ctx, s.conn, pinnedsql.Statement{
 			SQL:    o.numbered.SQL(`SELECT $position FROM $outbox WHERE $position > $1::int8 ORDER BY 1 DESC LIMIT 1`),
-			Params: [][]byte{query.Integer(highest)},
+			Params: [][]byte{pinnedsql.Integer(highest)},
 			Row: func(values [][]byte) (err error) {
 				highest, err = cursor.Parse(schema.Datum{Bytes: values[0]})
 				return err

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -64,7 +64,7 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	}
 	var activity cursor.Activity
 	var seen *cursor.Observation
-	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		if activity, err = o.numbered.Activity(ctx, s.conn); err == nil {
 			seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow)
 		}
@@ -125,7 +125,7 @@ func (s *Source) findReset(ctx context.Context, o *outbox, seen *cursor.Observat
 	if seen.Fits(&o.read, o.verified) {
 		return nil, nil
 	}
-	err = query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+	err = pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
 		return err
 	})

@@ -1,7 +1,7 @@
 package polling
 
 import (
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 

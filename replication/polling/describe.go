@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -25,7 +25,7 @@ func (s *Source) describe(ctx context.Context, outboxes ...*outbox) error {
 	for i, o := range outboxes {
 		oids[i] = o.OID
 	}
-	return query.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	return pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		tables, err := cursor.DescribeAll(ctx, s.conn, s.cfg.Position, oids)
 		if err != nil {
 			return err
@@ -55,7 +55,7 @@ func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[u
 	for _, o := range outboxes {
 		switch t := now[o.OID]; {
 		case t == nil || t.Name != o.Name:
-			return query.Changed(fmt.Errorf("%s was renamed, replaced by another table or lost its position column", o))
+			return pinnedsql.Changed(fmt.Errorf("%s was renamed, replaced by another table or lost its position column", o))
 		case o.numbered != nil && t.Definition != o.numbered.Definition:
 			altered = append(altered, o)
 		}
@@ -63,14 +63,14 @@ func (s *Source) checkAltered(ctx context.Context, outboxes []*outbox, now map[u
 	if len(altered) == 0 {
 		return nil
 	}
-	found, err := survey.Outboxes(ctx, s.conn, &s.cfg)
+	found, err := eligibility.Outboxes(ctx, s.conn, &s.cfg)
 	if err != nil {
-		return query.Changed(err)
+		return pinnedsql.Changed(err)
 	}
 	ready := oidsOf(found.Ready)
 	for _, o := range altered {
 		if !slices.Contains(ready, o.OID) {
-			return query.Changed(cmp.Or(found.Problems, fmt.Errorf("%s is no longer an outbox table", o)))
+			return pinnedsql.Changed(cmp.Or(found.Problems, fmt.Errorf("%s is no longer an outbox table", o)))
 		}
 	}
 	return nil

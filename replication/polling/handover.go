@@ -9,9 +9,9 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -64,7 +64,7 @@ func (s *Source) prepareHandover(ctx context.Context) (err error) {
 	}
 	h.checkedAt = time.Now()
 	if h.lsn == 0 {
-		if h.lsn, err = query.CurrentLSN(ctx, s.conn); err != nil {
+		if h.lsn, err = pinnedsql.CurrentLSN(ctx, s.conn); err != nil {
 			return err
 		}
 	}
@@ -87,15 +87,15 @@ func (s *Source) switchOrRelease(ctx context.Context) error {
 	for i, o := range s.outboxes {
 		before[i] = o.stored
 	}
-	err := query.Pinned(ctx, s.conn, s.switchToReplication)
-	if err == nil || replication.Reason(err) != query.ReasonChanged {
+	err := pinnedsql.Pinned(ctx, s.conn, s.switchToReplication)
+	if err == nil || replication.Reason(err) != pinnedsql.ReasonChanged {
 		return err
 	}
 	for i, o := range s.outboxes {
 		o.stored = before[i]
 	}
 	s.handover.complete = false
-	return errors.Join(err, query.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) }))
+	return errors.Join(err, pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) }))
 }
 
 // switchToReplication must run in a transaction. The stream will drop the positions that were
@@ -109,16 +109,16 @@ func (s *Source) switchToReplication(ctx context.Context) error {
 		return err
 	}
 	if s.hasUnpolled(entries) {
-		return query.Changed(errors.New("an outbox table was added during the switch to replication"))
+		return pinnedsql.Changed(errors.New("an outbox table was added during the switch to replication"))
 	}
 	for _, o := range s.outboxes {
 		// This also frees the table's locks. Those of all tables could overflow PostgreSQL's lock table.
-		locked, err := query.UnlessLocked(ctx, s.conn, func() error { return s.checkNumbering(ctx, o) })
+		locked, err := pinnedsql.UnlessLocked(ctx, s.conn, func() error { return s.checkNumbering(ctx, o) })
 		if err != nil {
 			return err
 		}
 		if locked {
-			return query.Changed(fmt.Errorf("%s was locked during the switch to replication", o))
+			return pinnedsql.Changed(fmt.Errorf("%s was locked during the switch to replication", o))
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func (s *Source) checkNumbering(ctx context.Context, o *outbox) error {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, o.head.current, o.acked.Done)
 	}
 	if err == nil && reset != nil {
-		return query.Changed(errors.New(reset.Reason))
+		return pinnedsql.Changed(errors.New(reset.Reason))
 	}
 	return err
 }

@@ -3,8 +3,8 @@ package polling
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // headWatch moves a table's cursor.Head forward, and checks each stretch of positions once.
@@ -31,7 +31,7 @@ func (s *Source) advanceHead(ctx context.Context, o *outbox, seen *cursor.Observ
 		return err
 	}
 	var reset *cursor.Reset
-	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, w.current, o.read.Done)
 		return err
 	})

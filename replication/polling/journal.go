@@ -1,6 +1,6 @@
 package polling
 
-import "github.com/outbox-relay/outbox-relay/internal/cursor"
+import "github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 
 type step byte
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

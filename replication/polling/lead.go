@@ -6,16 +6,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // lead waits until this process has the lease, and returns the tables with their progress rows.
-func (s *Source) lead(ctx context.Context) (*survey.Result, map[uint32]*progress.Row, error) {
+func (s *Source) lead(ctx context.Context) (*eligibility.Result, map[uint32]*progress.Row, error) {
 	for {
 		found, err := s.readyTables(ctx)
 		if err != nil {
@@ -44,7 +44,7 @@ func (s *Source) lead(ctx context.Context) (*survey.Result, map[uint32]*progress
 }
 
 // take acquires the progress rows of tables. It returns none if another relay holds or locks them.
-func (s *Source) take(ctx context.Context, tables []*survey.Table) (map[uint32]*progress.Row, error) {
+func (s *Source) take(ctx context.Context, tables []*eligibility.Table) (map[uint32]*progress.Row, error) {
 	if err := s.tidy(ctx); err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (s *Source) take(ctx context.Context, tables []*survey.Table) (map[uint32]*
 
 // tidy does not wait for a lock: what it cannot do now, the next call does.
 func (s *Source) tidy(ctx context.Context) error {
-	err := query.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Tidy(ctx, s.conn, s.tables()) })
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Tidy(ctx, s.conn, s.tables()) })
 	if pgsession.IsLockTimeout(err) {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *Source) standBy(ctx context.Context) error {
 		}
 		s.report.WaitingForLease(owner, left)
 		// With jitter, so that standby relays do not query in step.
-		if err := query.Wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
+		if err := pinnedsql.Wait(ctx, ctx, s.cfg.Lease/20+rand.N(s.cfg.Lease/20)); err != nil {
 			return err
 		}
 	}
@@ -97,7 +97,7 @@ func (s *Source) logBlockers(blockers pgsession.Blockers) {
 
 // write stores the acknowledged progress of tables, and renews the lease on their rows.
 func (s *Source) write(ctx context.Context, outboxes ...*outbox) error {
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	writes := make([]progress.Write, len(outboxes))
 	for i, o := range outboxes {
@@ -122,7 +122,7 @@ const inFlightTimeout = 3 * time.Second
 func (s *Source) storeAcknowledged(ctx context.Context, h replication.Handler) {
 	h.Flush()
 	for deadline := time.Now().Add(inFlightTimeout); s.tick(ctx, h) == nil && len(s.journal.entries) > 0; {
-		if time.Now().After(deadline) || query.Wait(ctx, ctx, cursor.GapEvery) != nil {
+		if time.Now().After(deadline) || pinnedsql.Wait(ctx, ctx, cursor.GapEvery) != nil {
 			break
 		}
 	}

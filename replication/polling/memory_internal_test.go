@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 )
 
 func TestJournalReplaysExactlyTheAcknowledgedSteps(t *testing.T) {

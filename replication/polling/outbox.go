@@ -6,16 +6,16 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // outbox is the state of one polled table.
 type outbox struct {
-	survey.Table
+	eligibility.Table
 	log       zerolog.Logger
 	lateLog   loglimit.Limiter
 	unusedLog loglimit.Limiter

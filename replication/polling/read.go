@@ -9,10 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -60,29 +60,29 @@ type scope struct {
 // noNewRows is the scope.after of a read that only probes ranges.
 const noNewRows = math.MaxInt64
 
-func (s scope) statement(newSQL, rangesSQL string, second int64, row func([][]byte) error) query.Statement {
+func (s scope) statement(newSQL, rangesSQL string, second int64, row func([][]byte) error) pinnedsql.Statement {
 	if len(s.ranges) == 0 {
-		return query.Statement{SQL: newSQL, Params: [][]byte{query.Integer(s.after), query.Integer(second)}, Row: row}
+		return pinnedsql.Statement{SQL: newSQL, Params: [][]byte{pinnedsql.Integer(s.after), pinnedsql.Integer(second)}, Row: row}
 	}
 	lo, hi := s.ranges.Arrays()
-	return query.Statement{SQL: rangesSQL, Params: [][]byte{query.Integer(s.after), query.Integer(second), lo, hi}, Row: row}
+	return pinnedsql.Statement{SQL: rangesSQL, Params: [][]byte{pinnedsql.Integer(s.after), pinnedsql.Integer(second), lo, hi}, Row: row}
 }
 
 // peek reports whether a read is needed: the scope has a row, or the sequence was set back.
 func (o *outbox) peek(ctx context.Context, conn *pgx.Conn, in scope) (found bool, err error) {
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	peek := in.statement(o.queries.peekNew, o.queries.peekRanges, o.read.Done, func([][]byte) error {
 		found = true
 		return nil
 	})
 	if len(in.ranges) > 0 {
-		err = query.Transact(ctx, conn, peek)
+		err = pinnedsql.Transact(ctx, conn, peek)
 	} else { // an idle table's query, from which nothing is concluded
-		err = query.Glance(ctx, conn, peek)
+		err = pinnedsql.Glance(ctx, conn, peek)
 	}
 	if err != nil {
-		return false, query.Classify(replication.Reading(o.rel, err))
+		return false, pinnedsql.Classify(replication.Reading(o.rel, err))
 	}
 	return found, nil
 }
@@ -93,13 +93,13 @@ func (o *outbox) peek(ctx context.Context, conn *pgx.Conn, in scope) (found bool
 // The transaction also observes the table, while the read's lock keeps DDL out, and updates the
 // progress row. Its synchronous commit proves that the rows' own commits are durable.
 func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.Handler) (valid bool, err error) {
-	bounded, cancel := query.Bound(ctx)
+	bounded, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	s.batch.reset(len(o.rel.Columns), o.rel.Index(s.cfg.Position))
 	read := in.statement(o.queries.readNew, o.queries.readRanges, int64(s.batch.limit), s.batch.add)
 
 	seen := new(cursor.Observation)
-	observe := query.Statement{Row: func(values [][]byte) error { return json.Unmarshal(values[0], seen) }}
+	observe := pinnedsql.Statement{Row: func(values [][]byte) error { return json.Unmarshal(values[0], seen) }}
 	observe.SQL, observe.Params = o.numbered.ObserveSQL(&o.read, cursor.Shallow)
 
 	// A backlog stores its progress with each batch, which bounds the duplicates after a crash.
@@ -117,11 +117,11 @@ func (s *Source) fetch(ctx context.Context, o *outbox, in scope, h replication.H
 
 	requested := time.Now()
 	disable := rowlimit.Enable(s.conn.PgConn())
-	err = query.Transact(bounded, s.conn, read, observe, save)
+	err = pinnedsql.Transact(bounded, s.conn, read, observe, save)
 	disable()
 	if err != nil {
 		o.stored.Urgent = o.stored.Urgent || store // it has assumed that the write succeeds
-		return false, query.Classify(replication.Reading(o.rel, err))
+		return false, pinnedsql.Classify(replication.Reading(o.rel, err))
 	}
 	if !leads {
 		return false, progress.ErrLeaseLost

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // ReceiptOrigin returns what the relay's exactly-once delivery needs to know about the table of the
@@ -50,7 +50,7 @@ func (s *Source) renumber(ctx context.Context, o *outbox) {
 // walPosition returns 0 where WAL functions are rejected, as on Aurora by default. A lost
 // connection fails the next statement too.
 func (s *Source) walPosition(ctx context.Context) pglogrepl.LSN {
-	now, err := query.CurrentLSN(ctx, s.conn)
+	now, err := pinnedsql.CurrentLSN(ctx, s.conn)
 	if err != nil {
 		s.cfg.Log.Debug().Err(err).Msg("the WAL position is unavailable")
 	}

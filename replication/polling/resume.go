@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // resume continues from a stored row, after checking that it still fits the table's numbering.
@@ -18,7 +18,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 		return nil
 	}
 	if row.State.Unchecked != nil {
-		if err := query.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Resume(ctx, s.conn, row) }); err != nil {
+		if err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Resume(ctx, s.conn, row) }); err != nil {
 			return err
 		}
 	}
@@ -39,7 +39,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	var seen *cursor.Observation
 	var reset *cursor.Reset
 	started := time.Now()
-	err := query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil || reset != nil {
 			return err
 		}
@@ -100,8 +100,8 @@ const cleanupGrace = time.Second
 // awaitCleanup gives a Mixed reset time to become a clean one. setval takes effect at once,
 // while a DELETE in the same transaction is visible only after the commit.
 func (s *Source) awaitCleanup(ctx context.Context, o *outbox, mixed *cursor.Reset) (reset *cursor.Reset, seen *cursor.Observation, err error) {
-	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && query.Wait(ctx, ctx, cursor.GapEvery) == nil; {
-		err = query.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+	for deadline := time.Now().Add(cleanupGrace); time.Now().Before(deadline) && pinnedsql.Wait(ctx, ctx, cursor.GapEvery) == nil; {
+		err = pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
 			if seen, err = o.numbered.Observe(ctx, s.conn, &o.read, cursor.Shallow); err == nil {
 				reset, err = o.numbered.Check(ctx, s.conn, &o.read, o.verified, seen)
 			}
@@ -131,7 +131,7 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *cursor.Reset
 	o.read, o.verified = o.acked.Clone(), seen.Now
 	o.tracker, o.sweep, o.ages = gapTracker{}, sweep{}, ages{}
 	o.head = headWatch{current: seen.Head(&o.read)}
-	err := query.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	err := pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		activity, err := o.numbered.Activity(ctx, s.conn)
 		if err != nil {
 			return err
@@ -151,7 +151,7 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *cursor.Reset
 
 // halt keeps every relay and the pruner away from the table until an operator repairs it.
 func (s *Source) halt(ctx context.Context, o *outbox, reason string) error {
-	err := query.Pinned(ctx, s.conn, func(ctx context.Context) error {
+	err := pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		if err := s.write(ctx, o); err != nil {
 			return err
 		}

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -31,7 +31,7 @@ type Setup struct {
 	// Implicit means that Tables is a default. The script then fails rather than create it beside another outbox.
 	Implicit bool
 
-	existing []*survey.Table // set by Inspect
+	existing []*eligibility.Table // set by Inspect
 }
 
 // Inspect reads the catalog, so that SQL uses the tables that the relay would select: with their

@@ -10,11 +10,11 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -141,9 +141,9 @@ func (s *Source) keepMeanwhile(ctx, stop context.Context, turn *sync.Mutex) (_ c
 
 // lockForSnapshot fails if the table is locked, or was rewritten after the snapshot began and so would look empty.
 func lockForSnapshot(ctx context.Context, conn *pgx.Conn, o *outbox) error {
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
-	return query.Briefly(ctx, conn, func() error { return dbstate.LockUnchanged(ctx, conn, []dbstate.Relation{o.Relation}) })
+	return pinnedsql.Briefly(ctx, conn, func() error { return dbstate.LockUnchanged(ctx, conn, []dbstate.Relation{o.Relation}) })
 }
 
 // olderRows are handed on between two looks at the clock.

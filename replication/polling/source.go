@@ -10,10 +10,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -37,9 +37,9 @@ type Source struct {
 	handover handover
 	paused   atomic.Bool // the journal is full
 
-	published  atomic.Pointer[[]*outbox]    // outboxes, for other goroutines
-	unacquired atomic.Pointer[survey.Table] // a new table whose progress row could not be acquired
-	incomplete bool                         // some table has a progress row, but is not polled
+	published  atomic.Pointer[[]*outbox]         // outboxes, for other goroutines
+	unacquired atomic.Pointer[eligibility.Table] // a new table whose progress row could not be acquired
+	incomplete bool                              // some table has a progress row, but is not polled
 
 	interrupted bool // a lock has kept this round from reading some table
 	locksAt     time.Time
@@ -114,7 +114,7 @@ func (s *Source) Position() replication.Position {
 // Describe looks again at the types of a table that the Handler was given: PostgreSQL
 // announces nowhere that an enum has a new value.
 func (s *Source) Describe(ctx context.Context, rel *schema.Relation) error {
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	if err := replication.NewTypes(s.conn).Describe(ctx, rel); err != nil {
 		return fmt.Errorf("look up the types of %s: %w", rel, err)
@@ -159,7 +159,7 @@ func (s *Source) heard() {
 func (s *Source) Run(ctx, stop context.Context, h replication.Handler) error {
 	s.tickedAt = time.Now() // the Handler takes a tick for a sign that reading works
 	err := because(ctx, s.run(ctx, stop, h))
-	if err != nil && replication.Reason(err) == query.ReasonChanged {
+	if err != nil && replication.Reason(err) == pinnedsql.ReasonChanged {
 		s.storeAcknowledged(ctx, h)
 	}
 	return err
@@ -199,7 +199,7 @@ func (s *Source) run(ctx, stop context.Context, h replication.Handler) error {
 			continue
 		}
 		h.Flush()
-		if err := query.Wait(ctx, stop, idle); err != nil {
+		if err := pinnedsql.Wait(ctx, stop, idle); err != nil {
 			return err
 		}
 		idle = min(idle*5/4, s.cfg.Pause)
@@ -286,7 +286,7 @@ func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	if s.handover.complete && len(s.journal.entries) == 0 {
 		return s.switchOrRelease(ctx)
 	}
-	return query.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) })
+	return pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error { return s.release(ctx, Polls) })
 }
 
 // release stores the progress of all tables, gives up the lease and sets the mode. It must run in a transaction.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -21,10 +21,10 @@ const (
 )
 
 // readyTables returns the tables that can be polled. It fails if there is none.
-func (s *Source) readyTables(ctx context.Context) (*survey.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+func (s *Source) readyTables(ctx context.Context) (*eligibility.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
 	defer cancel()
-	found, err := survey.Outboxes(ctx, s.conn, &s.cfg)
+	found, err := eligibility.Outboxes(ctx, s.conn, &s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (s *Source) readyTables(ctx context.Context) (*survey.Result, error) {
 }
 
 // admit starts to poll tables whose progress rows this process has just acquired.
-func (s *Source) admit(ctx context.Context, tables []*survey.Table, rows map[uint32]*progress.Row) error {
+func (s *Source) admit(ctx context.Context, tables []*eligibility.Table, rows map[uint32]*progress.Row) error {
 	entries, err := s.overview(ctx)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *Source) setOutboxes(all []*outbox) {
 // overview runs in a transaction of its own. That turns JIT off, which the query's estimated cost
 // can trigger when there are many tables.
 func (s *Source) overview(ctx context.Context) (byTable map[uint32]progress.Entry, err error) {
-	err = query.OnCatalog(ctx, s.conn, 0, func(ctx context.Context) (err error) {
+	err = pinnedsql.OnCatalog(ctx, s.conn, 0, func(ctx context.Context) (err error) {
 		byTable, err = s.readOverview(ctx)
 		return err
 	})
@@ -158,10 +158,10 @@ func (s *Source) admitNew(ctx context.Context) error {
 	s.surveyedAt = time.Now()
 	found, err := s.readyTables(ctx)
 	if err != nil {
-		return query.Changed(err)
+		return pinnedsql.Changed(err)
 	}
 	polled := s.tables()
-	tables := slices.DeleteFunc(found.Ready, func(t *survey.Table) bool { return slices.Contains(polled, t.OID) })
+	tables := slices.DeleteFunc(found.Ready, func(t *eligibility.Table) bool { return slices.Contains(polled, t.OID) })
 	if len(tables) == 0 {
 		s.unacquired.Store(nil)
 		return nil
@@ -181,7 +181,7 @@ func (s *Source) admitNew(ctx context.Context) error {
 	return s.admit(ctx, tables, rows)
 }
 
-func oidsOf(tables []*survey.Table) []uint32 {
+func oidsOf(tables []*eligibility.Table) []uint32 {
 	oids := make([]uint32, len(tables))
 	for i, t := range tables {
 		oids[i] = t.OID
@@ -191,7 +191,7 @@ func oidsOf(tables []*survey.Table) []uint32 {
 
 // forgetDropped stops polling the tables that no longer exist. Their events in flight are still sent.
 func (s *Source) forgetDropped(ctx context.Context) error {
-	ctx, cancel := query.Bound(ctx)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	dropped, err := progress.Dropped(ctx, s.conn, s.tables())
 	if len(dropped) == 0 {
@@ -210,7 +210,7 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 	}
 	s.setOutboxes(left)
 	if len(left) == 0 {
-		return query.Changed(errors.New("every outbox table was dropped"))
+		return pinnedsql.Changed(errors.New("every outbox table was dropped"))
 	}
 	s.renewedAt = time.Time{} // the row that carries the lease may be deleted at any moment
 	return s.tidy(ctx)
@@ -218,7 +218,7 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 
 // unlessDropped returns the error of a table's work, or nil if the table was dropped under it.
 func (s *Source) unlessDropped(ctx context.Context, o *outbox, err error) error {
-	if err == nil || s.sendFailed || replication.Reason(err) != query.ReasonChanged {
+	if err == nil || s.sendFailed || replication.Reason(err) != pinnedsql.ReasonChanged {
 		return err
 	}
 	if s.forgetDropped(ctx) != nil || !o.dropped {

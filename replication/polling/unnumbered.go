@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 const (
@@ -42,7 +42,7 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.
 	// The index orders equal positions by their place in the table, so new rows usually come first.
 	sql := o.numbered.SQL(`SELECT count(*) FROM (SELECT xmin, $position FROM $outbox WHERE $position < 1
 		ORDER BY $position DESC LIMIT $limit) newest WHERE `, "$limit", strconv.Itoa(maxUnnumbered)) + condition
-	err := query.OnTable(ctx, s.conn, func(ctx context.Context) error {
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error {
 		return s.conn.QueryRow(ctx, sql, pgsession.Mode(s.conn, sql)).Scan(&found)
 	})
 	if err != nil {

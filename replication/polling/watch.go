@@ -8,11 +8,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/query"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -60,7 +60,7 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func
 
 // sample looks over conn, or a new connection, and returns the one to use next.
 func sample(ctx context.Context, c *Config, conn *pgx.Conn) (*pgx.Conn, Sample) {
-	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
 	defer cancel()
 	s := Sample{At: time.Now()}
 	if conn == nil {
@@ -84,7 +84,7 @@ func sample(ctx context.Context, c *Config, conn *pgx.Conn) (*pgx.Conn, Sample) 
 func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 	positions := make(map[string]int64)
 	s.positions = &positions
-	found, err := survey.Outboxes(ctx, conn, c)
+	found, err := eligibility.Outboxes(ctx, conn, c)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
 }
 
 func check(ctx context.Context, conn *pgx.Conn, cfg Config) ([]*schema.Relation, error) {
-	tables, err := survey.AllReady(ctx, conn, &cfg)
+	tables, err := eligibility.AllReady(ctx, conn, &cfg)
 	if err != nil {
 		return nil, err
 	}

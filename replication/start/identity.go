@@ -3,7 +3,7 @@ package start
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // advisePublishing returns err with the statement that publishes t, preceded by what it takes

@@ -5,8 +5,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Watch repeats the queries of Read every few seconds, and planning them costs PostgreSQL more

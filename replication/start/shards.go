@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // Reasons of a RecordError that no broker gave. All others are the names that

@@ -8,7 +8,7 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/aws/aws-msk-iam-sasl-signer-go/signer"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 )
 
 // mechanismMSK is IAM authentication for Amazon MSK: OAUTHBEARER with a signed URL as token.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 

@@ -3,7 +3,7 @@ package kafka
 import (
 	"context"
 
-	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 )
 
 // NewReader returns a read_committed partition reader that connects and authenticates as a Producer

@@ -6,7 +6,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 )
 
 // refuseRecord notes a record that can never be accepted: it goes to the dead-letter

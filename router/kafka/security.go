@@ -8,7 +8,7 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/xdg-go/scram"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 )
 
 // Security says how connections to brokers are encrypted and authenticated.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 )
 
 // sender is the write side of a connection for produce requests. sarama connects, encodes and

@@ -5,8 +5,8 @@ import (
 	"crypto/x509"
 	"errors"
 
-	"github.com/outbox-relay/outbox-relay/internal/keystore"
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/auth/keystore"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // tlsDefaults is what every TLS connection of ours starts from.

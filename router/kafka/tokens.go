@@ -11,7 +11,7 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/oauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/oauth"
 )
 
 // OAuth is where tokens for OAUTHBEARER come from: the grant "client credentials"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 

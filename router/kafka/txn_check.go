@@ -12,8 +12,8 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 const (

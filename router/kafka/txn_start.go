@@ -8,10 +8,10 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
-	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 )
 
 // receiptsPartition is the only partition in use, so that receipts have one order.

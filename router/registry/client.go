@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // newClients returns one client per URL. A single sr.Client would fail over only after a

@@ -10,8 +10,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/router/registry/internal/transcode"
 	"github.com/outbox-relay/outbox-relay/schema"
 )

@@ -30,7 +30,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // record adds the event unless it is there. It waits for another transaction that has

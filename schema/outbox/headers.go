@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/eventheaders"
-	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
+	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // contextHeaders returns the headers that all events of one call share.

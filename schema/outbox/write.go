@@ -34,7 +34,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/sqlstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // Write writes events to the reference table, in the caller's transaction. They

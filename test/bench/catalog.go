@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 )
 
 // section is one table of the report, by its name in -parts.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 )
 
 // options are what the command line decides.

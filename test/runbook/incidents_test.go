@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/verify"
+	"github.com/outbox-relay/outbox-relay/internal/verify"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"

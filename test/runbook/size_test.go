@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"

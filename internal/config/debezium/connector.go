@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
 )
 
 // checkClass refuses connectors for other databases. What else is wrong is found all the same.

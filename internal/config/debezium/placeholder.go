@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // placeholders resolves ${...} in values: those of Connect's config providers, of the environment, and Debezium

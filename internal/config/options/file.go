@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // maxFileMistakes keeps the report on a file that is not a configuration at all readable.

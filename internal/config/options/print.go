@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/shell"
 )
 
 // Print returns the output of -config.print: the settings as one command line for a POSIX shell, after comments with their

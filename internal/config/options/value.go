@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // The errors of the parsers are read behind the quoted value: "12x" is not a whole number.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // connString is a libpq URL or keyword=value string. It may contain a password, so errors

@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/replication"
 )

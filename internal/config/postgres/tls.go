@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/keystore"
-	"github.com/outbox-relay/outbox-relay/internal/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/auth/keystore"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // tlsFiles are read by package keystore instead of pgx, which accepts only strict PEM.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )

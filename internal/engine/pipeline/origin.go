@@ -1,7 +1,7 @@
 package pipeline
 
 import (
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 )
 
 // receiptOrigin returns what exactly-once delivery needs to recognize the current event in another process.

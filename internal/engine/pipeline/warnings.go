@@ -3,7 +3,7 @@ package pipeline
 import (
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 

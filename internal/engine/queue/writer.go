@@ -3,7 +3,7 @@ package queue
 import (
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/internal/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // warnAboutOverlookedTables names the tables that may be the real outbox. A wrong name in

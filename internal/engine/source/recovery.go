@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/delivery/checkpoint"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/delivery/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
-	"github.com/outbox-relay/outbox-relay/internal/streamwatch"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

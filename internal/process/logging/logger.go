@@ -15,8 +15,8 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/loglimit"
 )
 
 // The formats that New knows.

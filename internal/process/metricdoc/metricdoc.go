@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/metricdesc"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
+	"github.com/outbox-relay/outbox-relay/internal/process/metricdesc"
 )
 
 // Declare adds -print-metrics to a program. register must register all of the program's own metrics.

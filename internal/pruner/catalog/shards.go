@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"github.com/outbox-relay/outbox-relay/internal/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

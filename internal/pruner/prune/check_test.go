@@ -9,9 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // stampingRole also has the optional privilege with which a pass recognizes its slot. Without it, a pass fails

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // lockSpace keeps the pruner's advisory locks apart from others': the letters obpr, above a table's OID.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 )
 
 // longTransaction is the age at which an open transaction is logged.

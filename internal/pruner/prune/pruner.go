@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
 )

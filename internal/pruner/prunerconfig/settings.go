@@ -17,12 +17,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/internal/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )

@@ -7,11 +7,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
-	"github.com/outbox-relay/outbox-relay/internal/shell"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
@@ -85,7 +85,7 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 	if n.state.SlotRecorded && !n.Recover && n.Mode == polling.Streams && n.state.Current() == polling.Streams { // otherwise it is checked with the tables
 		n.unprotected("progress", progress.StoreOf(n.Polling).CheckWritable(ctx, conn))
 	}
-	tables, err := survey.Find(ctx, conn, n.Polling)
+	tables, err := eligibility.Find(ctx, conn, n.Polling)
 	if err != nil {
 		return err
 	}
@@ -100,9 +100,9 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // newColumn puts a warning before the first repair that would add a position column.
-func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*survey.Table) error {
+func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*eligibility.Table) error {
 	at := slices.IndexFunc(n.found, runsSetup)
-	lacking := slices.IndexFunc(tables, func(t *survey.Table) bool { return t.Position.Type == "" && !t.Partition })
+	lacking := slices.IndexFunc(tables, func(t *eligibility.Table) bool { return t.Position.Type == "" && !t.Partition })
 	if at < 0 || lacking < 0 {
 		return nil
 	}

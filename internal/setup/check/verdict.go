@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication/polling"

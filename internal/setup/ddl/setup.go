@@ -9,11 +9,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
-	"github.com/outbox-relay/outbox-relay/internal/survey"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -35,16 +35,16 @@ type Setup struct {
 	// Implicit means that Tables is a default. The script then fails rather than create it beside another outbox.
 	Implicit bool
 
-	Existing []*survey.Table // set by Inspect
+	Existing []*eligibility.Table // set by Inspect
 }
 
 // Inspect reads the catalog, so that SQL uses the tables that the relay would select: with their
 // actual spelling, partitioning and indexes, and also where Tables holds patterns. It changes nothing.
 func (s *Setup) Inspect(ctx context.Context, cfg progress.Config) error {
-	found, err := pgsession.Query(ctx, cfg.Dial, pgsession.DefaultTimeout, func(ctx context.Context, conn *pgx.Conn) ([]*survey.Table, error) {
-		return survey.Find(ctx, conn, &cfg)
+	found, err := pgsession.Query(ctx, cfg.Dial, pgsession.DefaultTimeout, func(ctx context.Context, conn *pgx.Conn) ([]*eligibility.Table, error) {
+		return eligibility.Find(ctx, conn, &cfg)
 	})
-	s.Existing = slices.DeleteFunc(found, func(t *survey.Table) bool { return t.Partition })
+	s.Existing = slices.DeleteFunc(found, func(t *eligibility.Table) bool { return t.Partition })
 	return err
 }
 
@@ -107,8 +107,8 @@ END`, progress.MigratedSQL(s.Progress), repair.LockTimeout, progress.MigrationSQ
 }
 
 // tables returns what Inspect found, and the other tables that Tables names.
-func (s *Setup) tables() ([]*survey.Table, error) {
-	var tables []*survey.Table
+func (s *Setup) tables() ([]*eligibility.Table, error) {
+	var tables []*eligibility.Table
 	known := make(map[string]bool)
 	for _, t := range s.Existing {
 		tables, known[strings.ToLower(t.String())] = append(tables, t), true
@@ -122,7 +122,7 @@ func (s *Setup) tables() ([]*survey.Table, error) {
 			continue
 		}
 		known[strings.ToLower(name.String())] = true
-		t := new(survey.Table)
+		t := new(eligibility.Table)
 		t.Name = name
 		t.Position.Indexed = s.Position != progress.DefaultPosition // probably a key; index.sql makes sure
 		if s.Partitioned {

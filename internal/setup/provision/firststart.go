@@ -3,7 +3,7 @@ package provision
 import (
 	"slices"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

@@ -3,7 +3,7 @@ package provision
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 

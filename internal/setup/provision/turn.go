@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // turnTimeout bounds the wait for another -setup. No other statement queues behind it.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // Report is what a check has found.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/outbox-relay/outbox-relay/internal/metricdesc"
+	"github.com/outbox-relay/outbox-relay/internal/process/metricdesc"
 )
 
 var update = flag.Bool("update", false, "write docs/metrics.md anew")

@@ -1,0 +1,29 @@
+package repair
+
+import "github.com/outbox-relay/outbox-relay/internal/base/shell"
+
+// ColumnHazard is the consequence of adding a column to an application's table.
+const ColumnHazard = "that breaks statements that expect the old columns, such as RETURNING *, COPY without a column list or NEW.* in a trigger, " +
+	"and logical replication subscribers of the table"
+
+// Setup is an error whose repair is -setup with the relay's options.
+type Setup struct {
+	Err error
+	// Position is the column that the setup must add, or "". It does so only with -mode polling or -slot.recover.
+	Position string
+	// Recover means that the column is for slot recovery.
+	Recover bool
+}
+
+func (s *Setup) Error() string {
+	text := s.Err.Error() + "; run outbox-relay with the same options and -setup"
+	if s.Position == "" {
+		return text
+	}
+	if s.Recover {
+		text += " -slot.recover"
+	}
+	return text + " -table.field.position " + shell.Quote(s.Position)
+}
+
+func (s *Setup) Unwrap() error { return s.Err }

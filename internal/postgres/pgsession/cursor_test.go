@@ -1,0 +1,92 @@
+package pgsession_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+func summarize(values [][]byte) (text string) {
+	for _, value := range values {
+		text += fmt.Sprint(value == nil, len(value), crc32.ChecksumIEEE(value), " ")
+	}
+	return text
+}
+
+func readAll(ctx context.Context, conn *pgx.Conn, sql string) (rows []string, err error) {
+	err = pgsession.Tx{Isolation: pgx.RepeatableRead}.Run(ctx, conn, func(ctx context.Context) error {
+		return pgsession.ReadRows(ctx, conn, sql, func(values [][]byte) error {
+			rows = append(rows, summarize(values))
+			return nil
+		})
+	})
+	return rows, err
+}
+
+// Runs of large rows after runs of small ones overflow a batch.
+func TestReadRowsEqualsAPlainQuery(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	db.Exec(t, `CREATE TABLE sizes (id serial, size int)`)
+	conn := connect(t, db.DSN, "reader")
+	const sql = `SELECT id, repeat('x', size), '', NULL FROM sizes`
+	for seed := range uint64(6) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var sizes []int
+		for range seed {
+			sizes = append(sizes, slices.Repeat([]int{random.IntN(50)}, random.IntN(700))...)
+			sizes = append(sizes, slices.Repeat([]int{200_000 << random.IntN(4)}, 1+random.IntN(4))...)
+		}
+		db.Exec(t, `TRUNCATE sizes`)
+		db.Exec(t, `INSERT INTO sizes (size) SELECT unnest($1::int[])`, sizes)
+		for _, order := range []string{"", " ORDER BY id / 10 DESC"} {
+			plain := conn.PgConn().ExecParams(t.Context(), sql+order, nil, nil, nil, nil)
+			var want []string
+			for plain.NextRow() {
+				want = append(want, summarize(plain.Values()))
+			}
+			_, err := plain.Close()
+			must(t, err)
+			got, err := readAll(t.Context(), conn, sql+order)
+			must(t, err)
+			if !slices.Equal(got, want) || len(got) != len(sizes) {
+				t.Errorf("seed %d%s: the %d rows differ from the query's %d", seed, order, len(got), len(want))
+			}
+		}
+	}
+}
+
+func TestReadRowsRejectsUnstableRows(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, pgtest.NewDB(t).DSN, "reader")
+	_, err := readAll(t.Context(), conn, `SELECT random(), repeat('x', CASE WHEN i > 1 THEN 600000 END) FROM generate_series(1, 9) i`)
+	if !errors.Is(err, pgsession.ErrUnstableRows) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestReadRowsRestoresTheIdleLimitAndStopsOnAnError(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, pgtest.NewDB(t).DSN, "reader")
+	begin(t, conn, pgsession.Tx{Settings: pgsession.Settings{pgsession.IdleInTransaction: "0"}}, `SELECT`)
+	must(t, pgsession.ReadRows(t.Context(), conn, `SELECT`, func([][]byte) error { return nil }))
+	var limit string
+	must(t, conn.QueryRow(t.Context(), `SHOW `+pgsession.IdleInTransaction).Scan(&limit))
+	calls, stop := 0, errors.New("stop")
+	err := pgsession.ReadRows(t.Context(), conn, largeSQL, func([][]byte) error {
+		calls++
+		return stop
+	})
+	if limit != "0" || err != stop || calls != 1 {
+		t.Errorf("the limit is %s, and %d calls ended with %v", limit, calls, err)
+	}
+}

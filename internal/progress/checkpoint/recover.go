@@ -1,0 +1,220 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// A recovery is a switch to polling and back. It starts with one UPDATE of the progress rows,
+// which are true after every commit, so a crash at any step needs no special handling.
+
+// RecoveryStarted is the error that ends a streaming session after the switch to polling.
+type RecoveryStarted struct{ Cause progress.RecoveryCause }
+
+func (r *RecoveryStarted) Error() string {
+	return "the replication slot " + progress.DescribeCause(r.Cause) + "; polling from the last checkpoint"
+}
+
+// Recover switches to polling if the slot is unusable, and returns why. It also drops such a
+// slot. It returns no cause if the slot is usable, the tables are already polled, or there is no
+// checkpoint yet. If the tables may lack events, it returns an error of class Human.
+func Recover(ctx context.Context, shared progress.Config) (cause progress.RecoveryCause, err error) {
+	cfg := config{shared}
+	err = cfg.withCheckpoints(ctx, false, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+		// The rows were read first: if another relay replaces the slot, their versions change.
+		_, unusable, err := cfg.readSlot(ctx, conn)
+		if err != nil || unusable == "" {
+			return err
+		}
+		switched, err := cfg.switchToPolling(ctx, conn, rows, unusable)
+		if err != nil {
+			return err
+		}
+		if switched {
+			cause = unusable
+		}
+		if err := cfg.dropUnusableSlot(ctx, conn); err != nil {
+			cfg.Log.Warn().Err(err).Msg("cannot drop the unusable replication slot yet; polling continues")
+		}
+		return nil
+	})
+	return cause, err
+}
+
+// ErrNoCheckpoint is returned by CheckRecovery until a relay has run with Config.Recover.
+var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with -slot.recover")
+
+// CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
+// speaks against recovering a later loss. The error has the reason SlotLost if the next start
+// would exit despite a usable slot. It changes nothing.
+func CheckRecovery(ctx context.Context, shared progress.Config) error {
+	cfg := config{shared}
+	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+		slot, unusable, err := cfg.readSlot(ctx, conn)
+		if err == nil && unusable == "" && !slot.Active {
+			err = cfg.predictRefusal(ctx, conn, rows, slot)
+		}
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			switch {
+			case row.Mode == string(progress.Polls) && !row.Fresh:
+				continue
+			case !row.HasCheckpoint():
+				return ErrNoCheckpoint
+			case row.Doubt != "" && unusable == "":
+				return cfg.store().DoubtError(row.Doubt)
+			}
+			var found progress.Obstacle
+			err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) (err error) {
+				found, err = cfg.store().FindObstacle(ctx, conn, &row)
+				return err
+			})
+			if err != nil && !pgsession.IsLockTimeout(err) {
+				return err
+			}
+			if found.Blocks() && unusable != "" {
+				return cfg.store().Unrecoverable(&row, unusable, found)
+			}
+			if found.Reason != "" && unusable == "" {
+				return errors.New(found.Reason)
+			}
+		}
+		return nil
+	})
+}
+
+// predictRefusal returns the error of a relay that would acquire an idle slot now, distrust it, and be unable to recover.
+func (c *config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot) error {
+	record, err := c.store().LoadSlotRecord(ctx, conn)
+	if err != nil {
+		return err
+	}
+	var cause progress.RecoveryCause
+	err = pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		cause, err = c.suspect(ctx, conn, rows, slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
+		return err
+	})
+	if err != nil || cause == "" {
+		return err
+	}
+	for _, row := range rows {
+		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
+		if err != nil && !pgsession.IsLockTimeout(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// withCheckpoints connects, checks the setup and calls do with the progress rows. Unless it is
+// strict, one table that is set up suffices.
+func (c *config) withCheckpoints(ctx context.Context, strict bool, do func(context.Context, *pgx.Conn, []progress.Row) error) error {
+	return pgsession.WithConn(ctx, c.Dial, pinnedsql.Timeout, func(ctx context.Context, conn *pgx.Conn) error {
+		found, err := eligibility.Outboxes(ctx, conn, &c.Config)
+		if err != nil {
+			return err
+		}
+		if found.Problems != nil && (strict || len(found.Ready) == 0) {
+			return found.Problems
+		}
+		rows, err := c.loadLive(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if len(rows) > 0 && !rows[0].Migrated {
+			return c.store().NotMigrated()
+		}
+		return do(ctx, conn, rows)
+	})
+}
+
+// loadLive reads the progress rows of the tables that still exist.
+func (c *config) loadLive(ctx context.Context, conn *pgx.Conn) ([]progress.Row, error) {
+	rows, err := c.store().Load(ctx, conn)
+	return withoutDropped(rows), err
+}
+
+func withoutDropped(rows []progress.Row) []progress.Row {
+	return slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Dropped })
+}
+
+// RecoverUndecodable starts a recovery after the stream has ended at WAL that its slot cannot decode.
+// It returns a *RecoveryStarted, or nil if some table has no checkpoint to recover from.
+func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) error {
+	if !s.cfg.Recover || s.setupErr != nil {
+		return nil
+	}
+	return s.RecoverOlderRows(ctx, acked)
+}
+
+// RecoverOlderRows starts a recovery after the stream has ended with ErrOlderRows. It returns
+// a *RecoveryStarted, or why it cannot start.
+func (s *Session) RecoverOlderRows(ctx context.Context, acked pglogrepl.LSN) error {
+	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
+	defer cancel()
+	if err := s.Flush(ctx, acked, false); err != nil {
+		return err
+	}
+	return s.recoverUnstreamed(ctx)
+}
+
+// recoverUnstreamed is startRecovery for a session that has claimed the progress rows.
+func (s *Session) recoverUnstreamed(ctx context.Context) error {
+	rows, err := s.load(ctx)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if s.tables[row.OID] != nil && row.Owner != s.cfg.Owner {
+			return progress.ErrLeaseLost
+		}
+	}
+	return s.startRecovery(ctx, rows, progress.RowsNotStreamed)
+}
+
+// startRecovery returns a *RecoveryStarted, or why it cannot start.
+func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
+	switched, err := s.cfg.switchToPolling(ctx, s.link.conn, rows, cause)
+	if switched {
+		s.recovering = true
+		return &RecoveryStarted{cause}
+	}
+	return err
+}
+
+// switchToPolling switches all rows or none. It does nothing unless one is streamed and has a checkpoint.
+func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause) (switched bool, err error) {
+	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
+	if !anyCheckpoint(rows) {
+		return false, nil
+	}
+	var published map[uint32]string
+	err = pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		published, err = dbstate.PublicationVersions(ctx, conn, progress.OIDs(rows))
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	err = c.store().ToPolling(ctx, conn, rows, cause, func(row *progress.Row) bool {
+		return cause == progress.RowsNotStreamed || row.State.Publications != "" && row.State.Publications != published[row.OID]
+	})
+	return err == nil, err
+}
+
+func anyCheckpoint(rows []progress.Row) bool {
+	return slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() })
+}

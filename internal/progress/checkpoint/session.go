@@ -1,0 +1,225 @@
+// Package checkpoint keeps the progress rows current while a relay streams the WAL. From them,
+// it switches between the modes and recovers a lost slot.
+//
+// Breaking any of these invariants loses events:
+//
+//  1. A position enters a cursor only because its row was acknowledged. The exceptions are taken on
+//     trust, and lie at or below State.AckedAbove.
+//  2. The slot is confirmed only up to what is stored, unless storing fails. So a row that the
+//     cursor does not cover must still come through the stream, or it is missing.
+//  3. A row is missing only if it was visible before a WAL position that the stream has passed.
+//  4. A gap closes only after the transactions that could hold its positions have ended, and a
+//     later read found it empty. Even then, it is watched for late rows.
+//  5. Rows are added to a cursor only after the table's numbering was found to fit it.
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Stream describes a replication stream that has started and has not been read yet.
+type Stream struct {
+	Start replication.Position
+	Slot  start.Slot // as it was once the stream held it
+	// Remembered is how far this process had read the same server's WAL before, or 0.
+	Remembered pglogrepl.LSN
+	// Previous is the Session that read up to Remembered, if the server has proven that history.
+	Previous *Session
+	// Snapshotted reports that this process has sent the rows that predate the slot.
+	Snapshotted bool
+	// Leaving prepares a switch to polling.
+	Leaving bool
+
+	ungated bool
+}
+
+// Session connects one WAL stream with the progress table. It filters out the rows that polling
+// has delivered, limits what the stream confirms and, with Config.Recover, keeps the checkpoint.
+//
+// The stream's goroutine calls Delivered and Confirmable. Any one other method may run beside them.
+type Session struct {
+	cfg    config
+	stream Stream
+	link   *connection
+	db     database // link, for the work of a step
+	filter *filter
+	gate   gate
+	ledger *ledger
+
+	openedAt     time.Time
+	leaving      atomic.Bool // a switch to polling is being prepared
+	claimed      bool        // the progress rows name this session as their owner
+	recovering   bool        // the rows were switched to polling
+	migrated     bool        // the progress table has the optional columns
+	checkpointed bool        // a row has a checkpoint, even if its table was dropped
+	limit        pglogrepl.LSN
+	wroteAt      time.Time
+	storeErr     error // why progress cannot be stored
+	retryAt      time.Time
+
+	tables map[uint32]*table
+	catalog
+	comparison
+	status Status
+}
+
+// config adds this package's queries to the shared configuration.
+type config struct{ progress.Config }
+
+func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
+
+// Open begins a relay's turn to read the WAL. With Config.Recover, it returns a *RecoveryStarted
+// if the slot may lack events. A progress table that cannot be written is no error: Run reports it.
+func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, error) {
+	dialing, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
+	defer cancel()
+	conn, err := cfg.Dial(dialing)
+	if err != nil {
+		return nil, err
+	}
+	s := newSession(cfg, stream)
+	s.link = &connection{config: &s.cfg, conn: conn}
+	s.db = s.link
+	if err := s.begin(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func newSession(cfg progress.Config, stream Stream) *Session {
+	cfg.Owner = progress.StreamOwner(cfg.Owner, progress.HistoryOf(stream.Start))
+	s := &Session{
+		cfg:      config{cfg},
+		stream:   stream,
+		openedAt: time.Now(),
+		filter:   &filter{column: cfg.Position},
+		gate:     gate{passed: make(map[uint32]bool)},
+		ledger:   newLedger(stream.Start.Confirmed),
+		tables:   make(map[uint32]*table),
+	}
+	s.leaving.Store(stream.Leaving)
+	s.stream.Previous = nil // sessions must not form a chain
+	if stream.Previous != nil {
+		s.adopt(stream.Previous)
+	}
+	return s
+}
+
+func (s *Session) begin(ctx context.Context) error {
+	if s.stream.Leaving {
+		bounded, cancel := pinnedsql.Bound(ctx)
+		defer cancel()
+		found, err := eligibility.Outboxes(bounded, s.link.conn, &s.cfg.Config)
+		if err != nil {
+			return err
+		}
+		if found.Problems != nil {
+			return found.Problems
+		}
+	}
+	if s.cfg.Recover && !s.stream.ungated {
+		now, err := pinnedsql.CurrentLSN(ctx, s.link.conn)
+		if err != nil {
+			return err
+		}
+		s.gate.loadedAt = now
+	}
+	rows, err := s.load(ctx)
+	if err == nil {
+		s.filter.load(rows)
+		s.gate.rows = slices.Clone(rows)
+		s.ledger.replayUntil = max(s.stream.Remembered, storedUntil(rows))
+		err = s.claim(ctx, rows)
+	}
+	return s.tolerate(err)
+}
+
+// adopt takes over the rows that an earlier session could not store because it lost its
+// connection. This stream starts after them.
+func (s *Session) adopt(previous *Session) {
+	batches, _ := previous.ledger.take(s.stream.Remembered, func(uint32) bool { return true })
+	for oid, b := range batches {
+		s.ledger.batch(oid).addReplayed(b.replayed, b.positions)
+		s.gate.passed[oid] = len(b.replayed)+len(b.positions) > 0
+		previous.ledger.putBack(oid, b) // for the next attempt, if this session fails to open
+	}
+	for oid, t := range previous.tables {
+		s.ledger.batch(oid).addReplayed(t.unsaved)
+	}
+}
+
+// Close closes the connection. It does nothing for a nil Session.
+func (s *Session) Close() {
+	if s != nil {
+		replication.CloseSQL(s.link.conn) //nolint:errcheck // nothing depends on it
+	}
+}
+
+// Past reports whether a stream from this position has nothing that was polled.
+func (s *Session) Past(confirmed pglogrepl.LSN) bool { return confirmed >= s.filter.until }
+
+// tracksRows reports whether the session keeps a cursor for each table.
+func (s *Session) tracksRows() bool { return s.cfg.Recover || s.leaving.Load() }
+
+// Delivered notes a row of the transaction that committed at commit, and reports whether polling
+// has already delivered it. After ErrOlderRows, the caller must call RecoverOlderRows.
+func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) (bool, error) {
+	if !s.tracksRows() && s.Past(commit) {
+		return false, nil
+	}
+	position, numbered, err := s.filter.position(rel, values)
+	if err != nil {
+		return false, err
+	}
+	if numbered && s.filter.polled(rel.OID, position, commit) {
+		return true, nil
+	}
+	if err := s.checkOlderRows(rel.OID, position, commit); err != nil {
+		return false, err
+	}
+	if s.tracksRows() {
+		s.ledger.add(streamedRows{commit: commit, table: rel.OID, numbered: numbered, lo: position, hi: position})
+	}
+	return false, nil
+}
+
+// Confirmable returns how far the slot may be confirmed when the stream is acknowledged up to acked.
+func (s *Session) Confirmable(acked pglogrepl.LSN) pglogrepl.LSN { return s.ledger.confirmable(acked) }
+
+// lockTimeout keeps a transaction from waiting for long behind DDL, or behind a leader that has vanished.
+const lockTimeout = 2 * time.Second
+
+// transact runs do in a pinned transaction that waits only briefly for a lock.
+func (s *Session) transact(ctx context.Context, do func(context.Context) error) error {
+	return s.cfg.store().Explain(ctx, s.link.conn, s.db.transact(ctx, lockTimeout, do))
+}
+
+// retryEvery is how often a session tries again to use a table after a failure.
+const retryEvery = 2 * time.Second
+
+// tolerate returns err if it must end the session. If the server only rejected a statement, the
+// stream continues without a limit. That can cost duplicates later, but never a gap.
+func (s *Session) tolerate(err error) error {
+	_, rejected := errors.AsType[*pgconn.PgError](err)
+	if !rejected || s.db.broken() {
+		return err
+	}
+	s.storeErr, s.retryAt = err, time.Now().Add(retryEvery)
+	s.ledger.allow(unlimited)
+	return nil
+}

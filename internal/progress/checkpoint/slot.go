@@ -1,0 +1,181 @@
+package checkpoint
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// readSlot returns the relay's slot, and why it is unusable if it is. A slot of that name that
+// belongs to something else is left for package start to reject.
+func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, progress.RecoveryCause, error) {
+	status, err := dbstate.ReadSlot(ctx, conn, c.Name)
+	slot := (*start.Slot)(status.Slot)
+	_, invalidated := status.Lost()
+	switch {
+	case err != nil:
+		return nil, "", err
+	case slot == nil:
+		return nil, progress.SlotMissing, nil
+	case status.Conflict != nil || status.State != dbstate.SlotLost:
+		return slot, "", nil
+	case invalidated:
+		return slot, progress.SlotLost, nil
+	}
+	return slot, progress.SlotAhead, nil
+}
+
+// dropUnusableSlot drops an invalidated slot, but only while the tables are polled, and not if
+// another relay has replaced it since.
+func (c *config) dropUnusableSlot(ctx context.Context, conn *pgx.Conn) error {
+	slot, cause, err := c.readSlot(ctx, conn)
+	if slot == nil || cause == "" {
+		return err
+	}
+	return c.store().DropSlotIfPolled(ctx, conn, pglogrepl.LSN(slot.ConfirmedFlushLSN))
+}
+
+// checkSlot starts a recovery if the slot that the stream reads may lack events. The comparison
+// would find those too, but only after newer events were sent.
+func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
+	bounded, cancel := pinnedsql.Bound(ctx)
+	defer cancel()
+	record, err := s.cfg.store().LoadSlotRecord(bounded, s.link.conn)
+	if err != nil {
+		return err
+	}
+	slot := s.stream.Slot
+	if pglogrepl.LSN(slot.ConfirmedFlushLSN) <= s.stream.Remembered { // this process confirmed it
+		slot.ConfirmedFlushLSN = 0
+	}
+	tracked, moved := s.trackable(rows), record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN))
+	if moved && len(tracked) < len(rows) { // no comparison would find the rows of the other tables
+		return s.startRecovery(ctx, rows, progress.SlotRecreated)
+	}
+	var cause progress.RecoveryCause
+	err = s.transact(ctx, func(ctx context.Context) (err error) {
+		cause, err = s.cfg.suspect(ctx, s.link.conn, tracked, &slot, moved)
+		return err
+	})
+	if err != nil || cause == "" {
+		return err
+	}
+	return s.startRecovery(ctx, rows, cause)
+}
+
+// WouldRecover reports whether the next start would begin a recovery, because an idle slot is beyond its stored limit
+// and a table with a progress row cannot be tracked.
+func WouldRecover(ctx context.Context, shared progress.Config) (bool, error) {
+	cfg := config{shared}
+	return pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+		slot, unusable, err := cfg.readSlot(ctx, conn)
+		if err != nil || unusable != "" || slot.Active {
+			return false, err
+		}
+		if err := cfg.store().CheckWritable(ctx, conn); err != nil {
+			return false, err
+		}
+		record, err := cfg.store().LoadSlotRecord(ctx, conn)
+		if err != nil || !record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)) {
+			return false, err
+		}
+		found, err := eligibility.Outboxes(ctx, conn, &cfg.Config)
+		if err != nil {
+			return false, err
+		}
+		rows, err := cfg.loadLive(ctx, conn)
+		return len(found.Ready) < len(rows), err // each ready table has a row
+	})
+}
+
+func (s *Session) trackable(rows []progress.Row) []progress.Row {
+	return slices.DeleteFunc(slices.Clone(rows), func(r progress.Row) bool { return s.ready[r.OID] == nil })
+}
+
+// suspect returns why the slot may lack rows that follow the checkpoint. moved says that it is
+// beyond the stored limit. It must run in a transaction.
+func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
+	described, err := cursor.DescribeAll(ctx, conn, c.Position, progress.OIDs(rows))
+	if err != nil {
+		return "", err
+	}
+	published, err := dbstate.PublicationVersions(ctx, conn, progress.OIDs(rows))
+	if err != nil {
+		return "", err
+	}
+	for _, row := range rows {
+		var cause progress.RecoveryCause
+		numbered := described[row.OID]
+		switch {
+		case numbered == nil || row.Mode != string(progress.Streams) || !row.HasCheckpoint():
+			continue
+		case row.State.Origin != numbered.Origin:
+			return progress.SlotRecreated, nil
+		case moved:
+			cause = progress.SlotRecreated
+		case row.Owner != "" && !progress.KeepsLimit(row.Owner) && pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
+			cause = progress.SlotRecreated // older releases store a position at which they held the slot
+		case row.State.Publications != "" && row.State.Publications != published[row.OID]:
+			cause = progress.RowsNotStreamed
+		default:
+			continue
+		}
+		var pending bool
+		locked, err := pinnedsql.UnlessLocked(ctx, conn, func() (err error) {
+			pending, err = writtenSince(ctx, conn, numbered, &row)
+			return err
+		})
+		if pending || locked || err != nil {
+			return cause, err
+		}
+	}
+	return "", nil
+}
+
+// writtenSince reports whether a table may have events that its checkpoint does not cover.
+func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *progress.Row) (bool, error) {
+	seen, reset, err := row.Check(ctx, conn, t)
+	if err != nil || reset != nil || seen.Last > row.Done {
+		return true, err
+	}
+	uncovered := slices.Clone(row.Gaps)
+	uncovered.Add(row.Skipped...)
+	position, err := t.LowestRow(ctx, conn, uncovered)
+	return position != 0, err
+}
+
+// Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
+func Describe(ctx context.Context, shared progress.Config) (Stream, error) {
+	cfg := config{shared}
+	return pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, cfg.describeStream)
+}
+
+func (c *config) describeStream(ctx context.Context, conn *pgx.Conn) (stream Stream, _ error) {
+	slot, unusable, err := c.readSlot(ctx, conn)
+	if err != nil {
+		return stream, err
+	}
+	if unusable != "" || !slot.Active {
+		return stream, replication.Transient.Problem("stream_ended", "no stream is reading replication slot %q", c.Name)
+	}
+	stream.ungated = true // the caller would not know what to do about ErrOlderRows
+	stream.Slot, stream.Start.Confirmed = *slot, pglogrepl.LSN(slot.ConfirmedFlushLSN)
+	err = conn.QueryRow(ctx, `SELECT system_identifier::text, timeline_id FROM pg_control_system(), pg_control_checkpoint()`).
+		Scan(&stream.Start.SystemID, &stream.Start.Timeline)
+	if err != nil {
+		return stream, fmt.Errorf("identify the server: %w", err)
+	}
+	return stream, nil
+}

@@ -1,0 +1,98 @@
+package eligibility
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// noTable explains that no table matches the options, and lists the likely ones.
+func noTable(ctx context.Context, conn *pgx.Conn, c *progress.Config) error {
+	all, err := dbstate.RankTables(ctx, conn)
+	if err != nil {
+		return err
+	}
+	var likely []string
+	for _, t := range dbstate.Candidates(all) {
+		likely = append(likely, dbstate.Pattern(t.Name))
+	}
+	if likely == nil {
+		return noTableProblem(&repair.Setup{Err: fmt.Errorf("no table matches %s", c.Tables)})
+	}
+	return noTableProblem(fmt.Errorf("no table matches %s; set -table.include.list to your outbox, probably %s", c.Tables, strings.Join(likely, " or ")))
+}
+
+// checkTable reports what would lose events of a table or break their order.
+func checkTable(c *progress.Config, t *Table, role string) []error {
+	if t.Partition {
+		return []error{fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in -table.include.list, or exclude it", t)}
+	}
+	errs := []error{t.CheckSelect(role)}
+	if t.Mode != string(progress.Streams) || c.Recover {
+		errs = append(errs, t.CheckRowSecurity(role))
+	}
+	for _, defect := range t.Position.Check(dbstate.ForRelay) {
+		switch {
+		case defect == dbstate.NoColumn: // reported by checkSetUp
+		case defect.NeedsColumn():
+			dedicated := progress.DefaultPosition
+			if c.Position == dedicated {
+				dedicated = "relay_position"
+			}
+			errs = append(errs, needsColumn(c, dedicated, fmt.Sprintf("%v; the relay needs -table.field.position %s", t.Explain(defect, role), dedicated)))
+		default:
+			errs = append(errs, t.Explain(defect, role))
+		}
+	}
+	return errs
+}
+
+// checkSetUp reports a table that lacks its position column or its progress row.
+func checkSetUp(c *progress.Config, t *Table) error {
+	switch {
+	case t.Partition: // reported by checkTable
+	case t.Position.Type == "":
+		return needsColumn(c, c.Position, t.Explain(dbstate.NoColumn, "").Error())
+	case t.Mode == "" && !slices.ContainsFunc(t.Position.Check(dbstate.ForRelay), dbstate.Defect.NeedsColumn):
+		return &repair.Setup{Err: fmt.Errorf("relay %s has no progress row for %s in %s", c.Name, t, c.Progress)}
+	}
+	return nil
+}
+
+func needsColumn(c *progress.Config, column, problem string) error {
+	return &repair.Setup{Err: fmt.Errorf("%s. The setup adds the column, but %s", problem, repair.ColumnHazard), Position: column, Recover: c.Recover}
+}
+
+// orphanedRow explains a progress row whose table the options no longer select. If that table still exists
+// on its own, the suggested DELETE takes effect only once all of its rows are delivered.
+func orphanedRow(ctx context.Context, conn *pgx.Conn, c *progress.Config, orphan progress.Listing) error {
+	found, err := dbstate.Describe(ctx, conn, []dbstate.Relation{{OID: orphan.OID}}, dbstate.Details{Position: c.Position})
+	if err != nil {
+		return fmt.Errorf("look up table %s: %w", orphan.Name, err)
+	}
+	problem := fmt.Sprintf("table %s was relayed by %s but no longer matches the table options", orphan.Name, c.Name)
+	forget := progress.StoreOf(c).DeleteSQL(orphan.OID)
+	if len(found) == 0 || found[0].Partition || found[0].Position.Type == "" {
+		return repair.SQL(errors.New(problem+", so its progress row is obsolete"), forget)
+	}
+	name := found[0].Name
+	return &replication.Remedy{
+		Err: errors.New(problem + ", so its new events would not be sent; if it is retired, remove its progress row"),
+		SQL: []string{fmt.Sprintf("%s AND NOT %s", forget,
+			strings.NewReplacer("\n", " ", "\t", "").Replace(progress.StoreOf(c).Undelivered(name.SQL(), orphan.OID, "true")))},
+		Then: "check the result: DELETE 0 means that it has unsent events, so add " + dbstate.Pattern(name) + " to -table.include.list until they are sent",
+	}
+}
+
+func noTableProblem(err error) error {
+	return &replication.Problem{Class: replication.Configuration, Reason: "no_table", Err: err}
+}

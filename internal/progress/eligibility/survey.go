@@ -1,0 +1,110 @@
+// Package eligibility finds a relay's outbox tables, and says which of them can be polled or checkpointed and
+// how to repair the others.
+package eligibility
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+// Result sorts the outbox tables by whether they can be tracked.
+type Result struct {
+	Ready []*Table
+	// Problems explains the tables that are not ready, and the progress rows of tables that the
+	// options no longer select. It is nil if there are none.
+	Problems error
+	// Dropped explains the progress rows of tables that no longer exist. They keep nothing from working.
+	Dropped error
+}
+
+// Outboxes checks all outbox tables, and locks none of them. It fails if no table matches the options.
+func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *Result, err error) {
+	if err := refuseStandby(ctx, conn); err != nil {
+		return nil, err
+	}
+	tables, err := Find(ctx, conn, c)
+	if err != nil {
+		return nil, err
+	}
+	if len(tables) == 0 {
+		return nil, noTable(ctx, conn, c)
+	}
+	access, err := progress.ReadAccess(ctx, conn, c.Progress, "")
+	if err != nil {
+		return nil, err
+	}
+	role := conn.Config().User
+	var stored storedTables
+	denied := access.Check(progress.ToWrite)
+	if access.Exists && denied == nil {
+		if stored, err = addProgress(ctx, conn, c, tables); err != nil {
+			return nil, err
+		}
+	}
+
+	survey = new(Result)
+	problems := []error{denied}
+	for _, t := range tables {
+		var wrong []error
+		if denied == nil {
+			wrong = append(wrong, checkSetUp(c, t))
+		}
+		wrong = append(wrong, checkTable(c, t, role)...)
+		if denied == nil && errors.Join(wrong...) == nil {
+			survey.Ready = append(survey.Ready, t)
+		}
+		problems = append(problems, wrong...)
+	}
+	for _, orphan := range stored.orphans {
+		problems = append(problems, orphanedRow(ctx, conn, c, orphan))
+	}
+	if err := errors.Join(problems...); err != nil {
+		survey.Problems = progress.Misconfigured(err)
+	}
+	if stored.dropped {
+		survey.Dropped = progress.Misconfigured(progress.StoreOf(c).DroppedRows())
+	}
+	return survey, nil
+}
+
+// AllReady returns the outbox tables, or everything that is wrong with any of them, with the remedies.
+func AllReady(ctx context.Context, conn *pgx.Conn, c *progress.Config) ([]*Table, error) {
+	survey, err := Outboxes(ctx, conn, c)
+	if err == nil {
+		err = survey.Problems
+	}
+	if err != nil {
+		return nil, err
+	}
+	return survey.Ready, nil
+}
+
+// storedTables is what the progress table says besides the progress of the outbox tables.
+type storedTables struct {
+	orphans []progress.Listing // exist, but are not outbox tables
+	dropped bool               // some table no longer exists
+}
+
+// addProgress completes the tables with their progress rows.
+func addProgress(ctx context.Context, conn *pgx.Conn, c *progress.Config, tables []*Table) (stored storedTables, err error) {
+	byOID := make(map[uint32]*Table, len(tables))
+	for _, t := range tables {
+		byOID[t.OID] = t
+	}
+	rows, err := progress.StoreOf(c).List(ctx, conn)
+	for _, row := range rows {
+		switch t := byOID[row.OID]; {
+		case t != nil:
+			t.Mode, t.Done, t.Gaps, t.Fresh, t.Owner = row.Mode, row.Done, row.Gaps, row.Fresh, row.Owner
+		case row.Dropped:
+			stored.dropped = true
+		default:
+			stored.orphans = append(stored.orphans, row)
+		}
+	}
+	return stored, err
+}

@@ -1,0 +1,94 @@
+package settings
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
+	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/router"
+)
+
+// imported reads Debezium's and Connect's configuration, and keeps what is to be said about it.
+type imported struct {
+	print  bool
+	strict bool
+	after  string // transforms.after
+	server bool   // debezium.server
+	result debezium.Result
+
+	isOption func(name string) bool
+}
+
+// configHelp is what the help says about -config besides our own lines.
+const configHelp = "; also accepts a Debezium connector configuration (JSON, Strimzi, Helm values, docker-compose, Debezium Server properties or .env) and Connect worker properties. Use - for standard input"
+
+func (i *imported) declare(g *options.Group) {
+	g.Bool(&i.print, "config.print", false, "print the effective configuration as a command line, list missing options, and exit")
+	g.Bool(&i.strict, "config.strict", false, "reject keys that Debezium ignores, instead of logging a warning")
+	g.String(new(string), "config.connector", "", "`name` of the connector to import if the files define several")
+	g.List(new([]string), "config.ignore", nil, "`keys` of the imported configuration to ignore")
+	options.Parsed(g, &i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`, normalizeTransforms, options.Verbatim())
+	g.Bool(&i.server, "debezium.server", false, "match Debezium Server: use the send time as the record timestamp, and ignore explicit partitions unless debezium.compatibility is 3.7")
+}
+
+// Owner implements options.Importer.
+func (i *imported) Owner(content []byte, isOption func(string) bool) options.Owner {
+	i.isOption = isOption
+	return debezium.Owner(content, isOption)
+}
+
+// Import implements options.Importer.
+func (i *imported) Import(files []options.ConfigFile, env []string, given func(string) (string, bool)) ([]options.Assignment, []error) {
+	connector, _ := given("config.connector")
+	ignore, _ := given("config.ignore")
+	i.result = debezium.Import(debezium.Input{
+		Files:     files,
+		Environ:   env,
+		ReadFile:  textfile.Read,
+		Given:     given,
+		IsOption:  i.isOption,
+		Connector: connector,
+		Ignore:    options.SplitList(ignore),
+	})
+	return i.result.Flags, i.result.Refusals
+}
+
+// checkStrict implements config.strict.
+func (i *imported) checkStrict() error {
+	if !i.strict {
+		return nil
+	}
+	var errs []error
+	for _, key := range i.result.Ignored {
+		errs = append(errs, fmt.Errorf("config.strict rejects an ignored key: %s", key))
+	}
+	return errors.Join(errs...)
+}
+
+// logImport logs what the operator should know about the configuration.
+func logImport(log zerolog.Logger, result debezium.Result) {
+	for _, notice := range result.Notices {
+		log.Info().Str("notice", notice).Msg("configuration imported")
+	}
+	for _, warning := range result.Warnings {
+		log.Warn().Str("notice", warning).Msg("imported configuration behaves differently")
+	}
+	if len(result.Ignored) > 0 {
+		log.Warn().Strs("keys", result.Ignored).Msg("imported configuration has keys that Debezium also ignores")
+	}
+}
+
+// PrintsConfig reports whether -config.print was given.
+func (s *Settings) PrintsConfig() bool { return s.imported.print }
+
+// Imported returns the result of importing Debezium's configuration.
+func (s *Settings) Imported() debezium.Result {
+	result := s.imported.result
+	result.Warnings = slices.Concat(result.Warnings, s.serverWarnings())
+	return result
+}

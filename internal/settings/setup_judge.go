@@ -1,0 +1,151 @@
+package settings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
+	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/internal/setup/check"
+	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
+	"github.com/outbox-relay/outbox-relay/internal/setup/report"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// invalidPassword is the SQLSTATE for a wrong password, an expired one, and a missing role.
+const invalidPassword = "28P01"
+
+// lockedTimeout bounds the checks while a table is locked.
+const lockedTimeout = 5 * time.Second
+
+// setupJudge applies the rules of startup to a database whose plan is complete. The plan has
+// already compared each role's privileges, including the application's, with what it needs.
+type setupJudge struct {
+	*Settings
+	asAdmin func() (*pgx.ConnConfig, error)
+	report  provision.Reporter
+	result  provision.Result
+}
+
+func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
+	asItself, err := j.tryLogin(ctx, "relay", &j.Database)
+	if err != nil {
+		return err
+	}
+	if j.result.Locked != nil { // one tenant's maintenance must not fail the deployment of all
+		j.report.Warning(j.result.Locked[0] + " is locked, so not everything can be checked; run -check when that has ended")
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lockedTimeout)
+		defer cancel()
+	}
+	if err := j.relay(ctx, asItself); err != nil || j.result.PrunerIsForeign || j.result.Locked != nil && ctx.Err() != nil {
+		return err
+	}
+	pruner, err := j.Pruner()
+	if err != nil { // the relay works without a pruner
+		if j.result.Changed {
+			j.report.Note("outbox-pruner cannot use this configuration as it is: " + err.Error())
+		}
+		return nil
+	}
+	if config.Pruner != config.Relay || pruner.Database.Name() != j.Database.Name() {
+		if asItself, err = j.tryLogin(ctx, "pruner", &pruner.Database); err != nil {
+			return err
+		}
+	}
+	if !asItself {
+		return nil
+	}
+	return j.pruner(prune.Check(ctx, pruner.Build(prometheus.NewRegistry(), zerolog.Nop(), io.Discard)))
+}
+
+// tryLogin reports whether a program can log in from this host. It fails only if the server rejects
+// the configured password, which it would do from any host.
+func (j *setupJudge) tryLogin(ctx context.Context, program string, database *postgres.Database) (bool, error) {
+	if j.Setup.URL != nil && database.URL == "" && database.Hostname == "" { // the options name only its role
+		return false, nil
+	}
+	connection := replication.Config{Connect: database.Connect, ApplicationName: setupApplication()}
+	conn, err := connection.Dial(ctx)
+	if err == nil {
+		return true, pgsession.Close(conn)
+	}
+	role, roleErr := login(database)
+	rejection, rejected := errors.AsType[*pgconn.PgError](err)
+	if rejected && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM {
+		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role, "+
+			`so correct the configured one, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
+	}
+	j.report.Warning("the " + program + " cannot log in from this host, and the setup does not change pg_hba.conf: " + err.Error())
+	return false, ctx.Err()
+}
+
+// relay returns what would stop the relay or leave events unsent. Without the relay's own login, the
+// administrator's is used, and whatever depends on the role is ignored.
+func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
+	config, err := j.Complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), j.Relay.Replication.Slot, j.MaxTopics))
+	if err != nil {
+		return daemon.Configuration(err)
+	}
+	config.Replication.ApplicationName = setupApplication()
+	if !asItself {
+		config.Replication.Connect = j.asAdmin
+		config.Polling.Dial = config.Replication.Dial
+	}
+	var errs []error
+	for _, f := range check.Database(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()}).Checks {
+		aboutLogin := f.Check == "postgresql.replication" || f.Check == "postgresql.connection" || replication.Reason(f.Err) == "privilege"
+		switch {
+		case f.Level == report.Warning && j.repeats(f.Check):
+			j.report.Warning(strings.TrimSuffix(f.Message+"; set "+f.Repair, "; set "))
+		case f.Err == nil || aboutLogin && !asItself:
+		case j.result.Locked != nil && (f.Code == daemon.Restart || errors.Is(f.Err, context.DeadlineExceeded) || pgsession.IsLockTimeout(f.Err)):
+		case f.Level == report.Error:
+			errs = appendDistinct(errs, &daemon.ExitError{Code: f.Code, Err: f.Err})
+		case replication.Reason(f.Err) == "table_unnamed":
+			j.report.Warning(f.Message)
+		case slices.Contains(toleratedByStartup, f.Check):
+			errs = appendDistinct(errs, daemon.Configuration(f.Err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// repeats selects the warnings of -check about events or headers that would go unsent. The plan has warned about a new table.
+func (j *setupJudge) repeats(name string) bool {
+	return !j.result.CreatedOutbox && (name == "postgresql.other_table" || name == "postgresql.headers" && j.result.Changed)
+}
+
+// toleratedByStartup are the checks whose problems do not stop a relay that has its slot and another table to relay.
+var toleratedByStartup = []string{"postgresql.table", "postgresql.publication", "postgresql.progress"}
+
+// pruner returns the errors of its configuration, and those with a repair. Others concern the proof of delivery, which a running relay may yet provide.
+func (j *setupJudge) pruner(result report.Report) error {
+	var errs []error
+	for _, f := range result.Checks {
+		if f.Level == report.Error && (f.Code == daemon.Config || f.Repair != "") {
+			errs = appendDistinct(errs, daemon.Configuration(fmt.Errorf("the pruner: %w", f.Err)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func appendDistinct(errs []error, err error) []error {
+	if slices.ContainsFunc(errs, func(e error) bool { return strings.HasSuffix(err.Error(), e.Error()) }) {
+		return errs
+	}
+	return append(errs, err)
+}
