@@ -23,10 +23,11 @@ const (
 	Second Version = "b0aa9e7"
 	Third  Version = "85919e6"
 	Fourth Version = "83e42e3"
+	Fifth  Version = "a9bb54dd"
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third, Fourth}
+var All = []Version{First, Second, Third, Fourth, Fifth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
