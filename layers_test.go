@@ -40,7 +40,7 @@ var layers = [][]string{
 	{"internal/process/daemon", "internal/kafka/receipt"},
 	{"replication", "router"},
 	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},
-	{"internal/base/repair", "internal/postgres/pgsession", "schema", "offsets"},
+	{"internal/postgres/pgsession", "schema", "offsets"},
 	{"internal/postgres", "internal/kafka", "internal/auth", "internal/process/metricdesc"},
 	{"internal/base"},
 }

@@ -1,26 +1,41 @@
 // Package repair describes a problem as a value: its cause, and the SQL, options or command that fix it.
 // Logs, /readyz and both -check commands render their text from that value; none of them derives a repair from text.
+// A message names options through Option, Setting and Options, which render them for a binary or for an application.
 package repair
 
 import "strings"
 
 // Problem is an error with its repair. Its text ends with the repair, so that the log of a stopped relay is enough to act on.
 //
-// It is released as replication.Remedy, so further fields and methods must be unexported.
+// It is released as replication.Remedy, so it must gain no exported method, and no field at all: that would break unkeyed literals.
 type Problem struct {
 	Err   error    // the cause
 	SQL   []string // statements for an administrator, in order and without semicolons
 	Then  string   // what must follow them, or ""
-	Start string   // options to start with once, or ""
+	Start string   // options to start with once, as Options.String renders them, or ""
+}
 
+// detailedCause is a Problem's Err with the parts of the repair for which Problem has no field.
+type detailedCause struct {
+	error
 	lines []string // shell commands, options or lines of a file, which the cause introduces
 	step  SetupStep
 }
 
+func (c *detailedCause) Unwrap() error { return c.error }
+
+// details does not look further down the chain, where it would find those of another problem.
+func (p *Problem) details() detailedCause {
+	if cause, ok := p.Err.(*detailedCause); ok {
+		return *cause
+	}
+	return detailedCause{}
+}
+
 func (p *Problem) Error() string {
 	text, separator := p.Err.Error(), "; "
-	if len(p.lines) > 0 {
-		text += ":\n\t" + strings.Join(p.lines, "\n\t")
+	if lines := p.details().lines; len(lines) > 0 {
+		text += ":\n\t" + strings.Join(lines, "\n\t")
 		separator = "\n"
 	}
 	if len(p.SQL) > 0 {
@@ -45,7 +60,9 @@ func SQL(cause error, statements ...string) error { return &Problem{Err: cause, 
 
 // Command returns a problem that shell commands, options or lines of a configuration file fix.
 // The cause ends with the words that introduce them, such as "; restart with".
-func Command(cause error, lines ...string) error { return &Problem{Err: cause, lines: lines} }
+func Command(cause error, lines ...string) error {
+	return &Problem{Err: &detailedCause{error: cause, lines: lines}}
+}
 
 // SetupStep is a part of -setup that executes a problem's statements too.
 type SetupStep int
@@ -59,5 +76,5 @@ const (
 
 // SQLOrSetup returns a problem that either the statements or a step of -setup fix.
 func SQLOrSetup(step SetupStep, cause error, statements ...string) error {
-	return &Problem{Err: cause, SQL: statements, step: step}
+	return &Problem{Err: &detailedCause{error: cause, step: step}, SQL: statements}
 }

@@ -1,7 +1,5 @@
 package repair
 
-import "github.com/outbox-relay/outbox-relay/internal/base/shell"
-
 // ColumnHazard is the consequence of adding a column to an application's table.
 const ColumnHazard = "that breaks statements that expect the old columns, such as RETURNING *, COPY without a column list or NEW.* in a trigger, " +
 	"and logical replication subscribers of the table"
@@ -16,14 +14,15 @@ type Setup struct {
 }
 
 func (s *Setup) Error() string {
-	text := s.Err.Error() + "; run outbox-relay with the same options and -setup"
+	text := s.Err.Error() + "; " + RunSetupWithSameOptions()
 	if s.Position == "" {
 		return text
 	}
+	var added Options
 	if s.Recover {
-		text += " -slot.recover"
+		added = With("slot.recover", "true")
 	}
-	return text + " -table.field.position " + shell.Quote(s.Position)
+	return text + Either(" ", ", adding ") + added.WithText("table.field.position", s.Position).String()
 }
 
 func (s *Setup) Unwrap() error { return s.Err }

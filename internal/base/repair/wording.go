@@ -1,0 +1,99 @@
+package repair
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
+)
+
+// The operator of a binary types flags, and the author of an application edits outboxrelay.Config, so the same advice has
+// two wordings. A process is only ever one of the two. Each message is therefore composed once, in the process's wording,
+// and errors, the log and the status page agree without any of them looking inside a finished message.
+var library bool
+
+// UseLibraryWording makes all messages of the process address the author of an application. The packages that
+// applications import call it from init, and no binary imports them. Package-level variables are initialized
+// before that, so they must not hold the result of a function in this file.
+func UseLibraryWording() { library = true }
+
+// Either returns the first text in a binary, and the second in an application.
+func Either(inBinary, inLibrary string) string {
+	if library {
+		return inLibrary
+	}
+	return inBinary
+}
+
+// Option names an option in a sentence: -slot.name in a binary, and slot.name in an application.
+// It is not for commands that only the binaries have, such as -check and -resend, which always keep their dash.
+func Option(name string) string { return Either("-"+name, name) }
+
+// Setting names an option with its value in a sentence: -mode polling in a binary, and mode=polling in an application.
+func Setting(name, value string) string {
+	return Either(flag(name, value, shell.Quote(value)), name+"="+value)
+}
+
+// flag writes an option as the command line takes it. A Boolean or empty value cannot be a separate argument.
+func flag(name, value, quoted string) string {
+	switch value {
+	case "true":
+		return "-" + name
+	case "false", "":
+		return "-" + name + "=" + value
+	}
+	return "-" + name + " " + quoted
+}
+
+// Options are options for the reader to copy, usually from a line of their own.
+type Options []setting
+
+type setting struct {
+	name, value string
+	flag        string
+}
+
+// With returns a list of one option. The values "true" and "false" are those of a Boolean option.
+func With(name, value string) Options { return Options{}.With(name, value) }
+
+// With adds an option. The values "true" and "false" are those of a Boolean option.
+func (o Options) With(name, value string) Options {
+	return append(o, setting{name, value, flag(name, value, shell.Quote(value))})
+}
+
+// WithText adds an option whose value is data, such as an event's id, which may well be the word "true".
+func (o Options) WithText(name, value string) Options {
+	return append(o, setting{name, value, "-" + name + " " + shell.Quote(value)})
+}
+
+// WithQuoted is WithText for a value that the command line shows in quotes, whether or not it needs them.
+func (o Options) WithQuoted(name, value string) Options {
+	return append(o, setting{name, value, "-" + name + " '" + strings.ReplaceAll(value, "'", `'\''`) + "'"})
+}
+
+// String returns flags for a shell in a binary, and entries for the map Config.Options in an application.
+func (o Options) String() string {
+	var flags, entries []string
+	for _, s := range o {
+		flags = append(flags, s.flag)
+		entries = append(entries, strconv.Quote(s.name)+": "+strconv.Quote(s.value))
+	}
+	return Either(strings.Join(flags, " "), strings.Join(entries, ", "))
+}
+
+// SetupName names the setup where it is the subject of a sentence.
+func SetupName() string { return Either("-setup", "outboxrelay.Setup") }
+
+// SetupCommand is SetupName for a reader who may not know which program has the setup.
+func SetupCommand() string { return Either("outbox-relay -setup", "outboxrelay.Setup") }
+
+// RunSetup tells the reader to run the setup.
+func RunSetup() string { return Either("run -setup", "call outboxrelay.Setup") }
+
+// RunSetupWithSameOptions is RunSetup in a message of a running relay or pruner.
+func RunSetupWithSameOptions() string {
+	return Either("run outbox-relay with the same options and -setup", "call outboxrelay.Setup with the same Config")
+}
+
+// SetupURL names the administrator's connection string, which outboxrelay.Setup takes as an argument.
+func SetupURL() string { return Either("-setup.url", "adminURL") }
