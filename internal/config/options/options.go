@@ -78,6 +78,7 @@ type Set struct {
 	sharing    Sharing
 	peerValues map[string]string // by option name
 	peerLines  []Assignment      // the lines that only the other program reads; those of files are not interpreted yet
+	bothLines  []Assignment      // the lines without the prefix for options that both programs have, from the weakest to the strongest
 
 	aliases        map[string]Alias // by old name
 	deprecatedUses []deprecatedUse

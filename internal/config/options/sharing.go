@@ -1,6 +1,7 @@
 package options
 
 import (
+	"errors"
 	"slices"
 	"strings"
 )
@@ -35,6 +36,26 @@ func (s *Set) Share(sharing Sharing) { s.sharing = sharing }
 func (s *Set) PeerValue(name string) (text string, ok bool) {
 	text, ok = s.peerValues[name]
 	return text, ok
+}
+
+// ParseShared declares options apart from this program's, and sets them as the other program reads the shared files.
+// That includes the lines that this program has replaced. The error is about invalid values; rules are run only for their effects.
+func (s *Set) ParseShared(declare func(*Group)) error {
+	peer := New(Program{Name: s.sharing.PeerProgram})
+	peer.credentials = s.credentials
+	declare(peer.Group(""))
+	mistakes := peer.apply(slices.DeleteFunc(slices.Clone(s.bothLines), func(line Assignment) bool { return peer.byName[line.Name] == nil }))
+	peer.broken()
+	return errors.Join(mistakes...)
+}
+
+// RecordShared makes the shared files' lines the effective text and source of options whose values the program has copied from ParseShared.
+func (s *Set) RecordShared(names []string) {
+	for _, line := range s.bothLines {
+		if o := s.byName[line.Name]; slices.Contains(names, o.name) {
+			o.text, o.source = line.Text, line.Source
+		}
+	}
 }
 
 // FromSharedFile reports whether the option's value comes from a file that also configures the other program.
@@ -120,11 +141,7 @@ func (s *Set) withoutReplaced(files, stronger []Assignment) []Assignment {
 			continue
 		}
 		files = slices.DeleteFunc(files, func(a Assignment) bool {
-			replaced := a.Source.Shared && slices.Contains(s.sharing.Replaces[name], a.Name)
-			if replaced {
-				s.peerValues[a.Name] = a.Text
-			}
-			return replaced
+			return a.Source.Shared && slices.Contains(s.sharing.Replaces[name], a.Name)
 		})
 	}
 	return files
@@ -143,6 +160,9 @@ func (s *Set) ownLines(lines []Assignment, shared bool) (own []Assignment) {
 	}
 	for _, line := range lines {
 		name, prefixed := s.sharing.cutPrefix(line.Name)
+		if s.byName[line.Name] != nil && (shared || slices.Contains(ceded, name)) {
+			s.bothLines = append(s.bothLines, line)
+		}
 		switch {
 		case prefixed && s.sharing.OwnPrefix:
 			line.Name, line.Source.Key = name, line.Name

@@ -84,11 +84,10 @@ func parseFailure(err error) error {
 
 // Role returns the user that the options name, or "" if they name none. It reads no certificates.
 func (d *Database) Role() string {
-	text, err := d.connString()
-	if d.User != "" || d.URL == "" || err != nil {
+	if d.User != "" || d.URL == "" {
 		return d.User
 	}
-	config, err := pgx.ParseConfig(string(findTLSFiles(text, nil).hideFrom(text)))
+	config, err := d.parseWithoutFiles()
 	if err != nil {
 		return ""
 	}

@@ -1,9 +1,7 @@
 package prunerconfig
 
 import (
-	"cmp"
 	"io"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -30,15 +28,8 @@ func (s *Settings) LogNotices(log zerolog.Logger) {
 	if _, shared := s.set.PeerValue("batch.size"); shared && s.Prune.BatchSize == 0 {
 		log.Info().Msg("batch.size in a shared file is the relay's, in bytes; to limit the rows per transaction, set " + sharedfile.Prefix + "batch.size")
 	}
-	if s.lacksRelaysTLS() {
-		log.Warn().Msg("the pruner has its own database.url, so the relay's database.ssl* options do not apply to it; " +
-			"add sslmode and sslrootcert to that URL, or set " + sharedfile.Prefix + "database.sslmode")
+	if s.losesTLS {
+		log.Warn().Msg("the pruner has its own database.url, so the sslmode in the relay's URL does not apply to it; " +
+			"add sslmode and sslrootcert to the pruner's URL, or set database.sslmode for both programs")
 	}
-}
-
-func (s *Settings) lacksRelaysTLS() bool {
-	mode, _ := s.set.PeerValue("database.sslmode")
-	root, _ := s.set.PeerValue("database.sslrootcert")
-	own := cmp.Or(s.Database.SSLMode, s.Database.SSLRootCert) != "" || strings.Contains(s.Database.URL, "sslmode=")
-	return !own && (root != "" || mode == "require" || strings.HasPrefix(mode, "verify"))
 }

@@ -47,6 +47,7 @@ type Settings struct {
 	publications   []string
 	shards         int
 	dropPartitions bool
+	losesTLS       bool // the relay's URL asks for more TLS than the pruner's own
 }
 
 // Declare names every option once: its group, default and help.
@@ -73,6 +74,7 @@ func Declare(version string) (*options.Set, *Settings) {
 	s.declareBatches(set.Group("Batches"))
 	s.declareOperation(set.Group("Operation"))
 	set.Share(sharedfile.Pruner())
+	set.Rule(s.completeOwnURL)
 	set.Rule(s.checkDatabase)
 	set.Rule(func() error { s.defaultToCredential(set); return nil })
 	set.Rule(func() error { return s.completeTables(set) }, "table.include.list", "inbox.table")

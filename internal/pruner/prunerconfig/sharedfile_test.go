@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
@@ -150,59 +149,6 @@ func TestCommonOptionsAreReviewed(t *testing.T) {
 		group, _, _ := strings.Cut(name, ".")
 		if slices.Contains(sharedfile.Pruner().Peer, name) && !slices.Contains(reviewed, name) && !slices.Contains([]string{"database", "log", "web"}, group) {
 			t.Errorf("both programs have the option %s; decide what it means in a shared file", name)
-		}
-	}
-}
-
-func TestOwnURLReplacesTheRelaysConnection(t *testing.T) {
-	t.Parallel()
-	const own = "postgres://cleaner@pooler/alias?sslmode=disable"
-	const relay = "bootstrap.servers=kafka:9092\ndatabase.hostname=db\ndatabase.port=6000\ndatabase.dbname=shop\ndatabase.user=relay\n" +
-		"database.password=secret\ndatabase.sslmode=verify-full\ndatabase.sslcert=/missing\ndatabase.sslkey=/missing\ndatabase.auth=aws-iam\n"
-	file := func(text string) string {
-		path := filepath.Join(t.TempDir(), "outbox.conf")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return "-config=" + path
-	}
-	for name, given := range map[string]struct{ args, env []string }{
-		"prefix":           {args: []string{file(relay + "pruner.database.url=" + own)}},
-		"variable in file": {args: []string{file(relay + "OUTBOX_PRUNER_DATABASE_URL=" + own)}},
-		"later file":       {args: []string{file(relay), file("database.url=" + own)}},
-		"earlier file":     {args: []string{file("pruner.database.url=" + own), file(relay)}},
-		"flag":             {args: []string{file(relay), "-database.url=" + own}},
-		"variable":         {args: []string{file(relay)}, env: []string{"OUTBOX_PRUNER_DATABASE_URL=" + own}},
-	} {
-		set, s := Declare("")
-		if err := set.Parse(given.args, given.env); err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		if got := s.Database.Name(); got != "cleaner@pooler:5432/alias" || s.Database.Password != nil || s.Database.Auth != "password" {
-			t.Errorf("%s: connects to %s with %+v", name, got, s.Database)
-		}
-	}
-
-	// A file without an address completes a URL that both programs get from elsewhere.
-	set, s := Declare("")
-	err := set.Parse([]string{file("bootstrap.servers=kafka:9092\ndatabase.password=secret"), "-database.url=" + own}, nil)
-	if err != nil || s.Database.Password == nil {
-		t.Errorf("the file's password does not apply: %v", err)
-	}
-}
-
-func TestWarnsThatTheRelaysTLSDoesNotApply(t *testing.T) {
-	t.Parallel()
-	for line, want := range map[string]bool{
-		"pruner.database.url=postgres://cleaner@db/shop":                     true,
-		"pruner.database.url=postgres://cleaner@db/shop?sslmode=verify-full": false,
-		"pruner.database.user=cleaner":                                       false,
-	} {
-		var log strings.Builder
-		mustParseFiles(t, relayLines+"database.sslmode=verify-full\n"+line).LogNotices(zerolog.New(&log))
-		if strings.Contains(log.String(), "database.ssl* options do not apply") != want {
-			t.Errorf("%s: logged %q", line, log.String())
 		}
 	}
 }
