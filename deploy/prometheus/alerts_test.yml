@@ -473,3 +473,71 @@ tests:
               summary: A slot that the pruner does not wait for may stream public.outbox
               description: The slot is not listed in the pruner's -slot.name.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerslotunnamed
+
+  - name: one failed scrape, and half an hour of them, long after the counters rose
+    interval: 1m
+    input_series:
+      - { series: 'up{job="outbox-relay", instance="a"}', values: "1x24 0 1x9 0x29 1x24" }
+      - { series: 'process_start_time_seconds{job="outbox-relay", instance="a"}', values: "-9000x24 stale -9000x9 stale _x29 -9000x24" }
+      - { series: 'outbox_relay_dead_letters_total{reason="INVALID_RECORD", job="outbox-relay", instance="a", slot="a"}', values: "1x24 stale 1x9 stale _x29 1x24" }
+      - { series: 'outbox_relay_schema_registry_requests_total{result="lost", job="outbox-relay", instance="a", slot="a"}', values: "1x24 stale 1x9 stale _x29 1x24" }
+      - { series: 'outbox_relay_invalid_headers_total{reason="too_many", job="outbox-relay", instance="a", slot="a"}', values: "1x24 stale 1x9 stale _x29 1x24" }
+      - { series: 'outbox_relay_vanished_positions_total{job="outbox-relay", instance="a", slot="a"}', values: "1x24 stale 1x9 stale _x29 1x24" }
+    promql_expr_test:
+      - eval_time: 90m
+        expr: count by (alertname) (count_over_time(ALERTS{alertname=~"OutboxRelay(DeadLetters|SchemaLost|InvalidHeaders|EventsVanish)"}[70m]))
+        exp_samples: []
+
+  - name: one failed scrape raises no other alert
+    interval: 1m
+    input_series:
+      - { series: 'up{job="outbox-relay", instance="a"}', values: "1x19 0 1x24" }
+      - { series: 'process_start_time_seconds{job="outbox-relay", instance="a"}', values: "-9000x19 stale -9000x24" }
+      - { series: 'outbox_relay_ready{job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale 1x24" }
+      - { series: 'outbox_relay_slot_sampled_timestamp_seconds{job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale 1x24" }
+      - { series: 'outbox_relay_slot_recoverable{job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale 1x24" }
+      - { series: 'outbox_relay_slot_created_total{job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale 1x24" }
+      - { series: 'outbox_relay_reconnects_total{reason="network", job="outbox-relay", instance="a", slot="a"}', values: "9x19 stale 9x24" }
+      - { series: 'outbox_relay_publish_failures_total{reason="network", job="outbox-relay", instance="a", slot="a"}', values: "9x19 stale 9x24" }
+      - { series: 'outbox_relay_ignored_changes_total{operation="update", job="outbox-relay", instance="a", slot="a"}', values: "9x19 stale 9x24" }
+      - { series: 'outbox_relay_lease_takeovers_total{job="outbox-relay", instance="a", slot="a"}', values: "9x19 stale 9x24" }
+      - { series: 'outbox_relay_kafka_fenced_total{job="outbox-relay", instance="a", slot="a"}', values: "9x19 stale 9x24" }
+    promql_expr_test:
+      - eval_time: 45m
+        expr: count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[45m]))
+        exp_samples: []
+
+  - name: a failed scrape does not resolve a new alert, which would then notify again
+    interval: 1m
+    input_series:
+      - { series: 'up{job="outbox-relay", instance="a"}', values: "1x7 0 1x1" }
+      - { series: 'process_start_time_seconds{job="outbox-relay", instance="a"}', values: "0x7 stale 0x1" }
+      - { series: 'outbox_relay_dead_letters_total{reason="INVALID_RECORD", job="outbox-relay", instance="a", slot="a"}', values: "_x5 1x2 stale 1x1" }
+      - { series: 'outbox_relay_schema_registry_requests_total{result="lost", job="outbox-relay", instance="a", slot="a"}', values: "_x5 1x2 stale 1x1" }
+      - { series: 'outbox_relay_invalid_headers_total{reason="too_many", job="outbox-relay", instance="a", slot="a"}', values: "_x5 1x2 stale 1x1" }
+      - { series: 'outbox_relay_vanished_positions_total{job="outbox-relay", instance="a", slot="a"}', values: "_x5 1x2 stale 1x1" }
+      - { series: 'outbox_relay_slot_created_total{job="outbox-relay", instance="a", slot="a"}', values: "1x7 stale 1x1" }
+    promql_expr_test:
+      - eval_time: 8m
+        expr: count(ALERTS{alertstate="firing"})
+        exp_samples: [{ labels: "{}", value: 5 }]
+
+  - name: a restarted relay counts as much as its predecessor, at its first scrape or half an hour later
+    interval: 1m
+    input_series:
+      - { series: 'up{job="outbox-relay", instance="a"}', values: "1x19 0x29 1x9" }
+      - { series: 'process_start_time_seconds{job="outbox-relay", instance="a"}', values: "-9000x19 stale _x29 3000x9" }
+      - { series: 'outbox_relay_dead_letters_total{reason="INVALID_RECORD", job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_schema_registry_requests_total{result="lost", job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_invalid_headers_total{reason="too_many", job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_vanished_positions_total{job="outbox-relay", instance="a", slot="a"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'up{job="outbox-relay", instance="b"}', values: "1x59" }
+      - { series: 'process_start_time_seconds{job="outbox-relay", instance="b"}', values: "-9000x19 1200x39" }
+      - { series: 'outbox_relay_dead_letters_total{reason="INVALID_RECORD", job="outbox-relay", instance="b", slot="b"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_schema_registry_requests_total{result="lost", job="outbox-relay", instance="b", slot="b"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_invalid_headers_total{reason="too_many", job="outbox-relay", instance="b", slot="b"}', values: "1x19 stale _x29 1x9" }
+      - { series: 'outbox_relay_vanished_positions_total{job="outbox-relay", instance="b", slot="b"}', values: "1x19 stale _x29 1x9" }
+    promql_expr_test:
+      - eval_time: 55m
+        expr: count by (slot) (ALERTS{alertname=~"OutboxRelay(DeadLetters|SchemaLost|InvalidHeaders|EventsVanish)"})
+        exp_samples: [{ labels: '{slot="a"}', value: 4 }, { labels: '{slot="b"}', value: 4 }]

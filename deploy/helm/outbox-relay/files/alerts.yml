@@ -139,12 +139,19 @@ groups:
           description: The relay retries in order until Kafka acknowledges them.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaypublishfailing
 
-      # Here and below: increase() misses a counter that is already positive at its first scrape.
+      # Here and below: increase() misses a counter that is already positive at its first scrape, so a counter that did
+      # not exist 15 minutes ago alerts too. A failed scrape also hides a counter. An older sample therefore shows that it
+      # existed, unless that scrape succeeded or the relay has restarted since.
       - alert: OutboxRelayDeadLetters
         expr: |
           sum by (cluster, namespace, job, service, database, slot, reason) (
             increase(outbox_relay_dead_letters_total[15m]) > 0
-            or (outbox_relay_dead_letters_total unless outbox_relay_dead_letters_total offset 15m)
+            or last_over_time(outbox_relay_dead_letters_total[3m])
+              unless outbox_relay_dead_letters_total offset 15m
+              unless (
+                last_over_time(outbox_relay_dead_letters_total[6h] offset 15m)
+                unless on (job, instance) (up offset 15m == 1 or time() - process_start_time_seconds < 900)
+              )
           ) > 0
         labels:
           severity: warning
@@ -157,7 +164,12 @@ groups:
         expr: |
           sum by (cluster, namespace, job, service, database, slot) (
             increase(outbox_relay_schema_registry_requests_total{result="lost"}[15m]) > 0
-            or (outbox_relay_schema_registry_requests_total{result="lost"} unless outbox_relay_schema_registry_requests_total{result="lost"} offset 15m)
+            or last_over_time(outbox_relay_schema_registry_requests_total{result="lost"}[3m])
+              unless outbox_relay_schema_registry_requests_total{result="lost"} offset 15m
+              unless (
+                last_over_time(outbox_relay_schema_registry_requests_total{result="lost"}[6h] offset 15m)
+                unless on (job, instance) (up offset 15m == 1 or time() - process_start_time_seconds < 900)
+              )
           ) > 0
         labels:
           severity: critical
@@ -190,8 +202,8 @@ groups:
 
       - alert: OutboxRelaySlotCreated
         expr: >-
-          outbox_relay_slot_created_total > 0
-          and on (job, instance) time() - process_start_time_seconds < 3600
+          last_over_time(outbox_relay_slot_created_total[3m]) > 0
+          and on (job, instance) time() - last_over_time(process_start_time_seconds[3m]) < 3600
         labels:
           severity: warning
         annotations:
@@ -244,7 +256,12 @@ groups:
         expr: |
           sum by (cluster, namespace, job, service, database, slot, reason) (
             increase(outbox_relay_invalid_headers_total[15m]) > 0
-            or (outbox_relay_invalid_headers_total unless outbox_relay_invalid_headers_total offset 15m)
+            or last_over_time(outbox_relay_invalid_headers_total[3m])
+              unless outbox_relay_invalid_headers_total offset 15m
+              unless (
+                last_over_time(outbox_relay_invalid_headers_total[6h] offset 15m)
+                unless on (job, instance) (up offset 15m == 1 or time() - process_start_time_seconds < 900)
+              )
           ) > 0
         labels:
           severity: warning
@@ -305,7 +322,12 @@ groups:
         expr: |
           sum by (cluster, namespace, job, service, database, slot) (
             increase(outbox_relay_vanished_positions_total[15m]) > 0
-            or (outbox_relay_vanished_positions_total unless outbox_relay_vanished_positions_total offset 15m)
+            or last_over_time(outbox_relay_vanished_positions_total[3m])
+              unless outbox_relay_vanished_positions_total offset 15m
+              unless (
+                last_over_time(outbox_relay_vanished_positions_total[6h] offset 15m)
+                unless on (job, instance) (up offset 15m == 1 or time() - process_start_time_seconds < 900)
+              )
           ) > 0
         labels:
           severity: critical
