@@ -48,6 +48,7 @@ func TestAnswers(t *testing.T) {
 		{"-config.print -retention 3d -database.url postgres://a:geheim@db/shop", daemon.OK,
 			[]string{"OUTBOX_PRUNER_DATABASE_URL='***' \\\noutbox-pruner \\\n  -retention=3d\n"}},
 		{"-config.print -slot.name ,", daemon.Config, []string{"# rejected: slot.name: is empty"}},
+		{"-config.print=file", daemon.Config, []string{"run outbox-relay -config.print=file"}},
 		{"-print-metrics", daemon.OK, []string{"outbox_pruner_proof_breaks_total"}},
 		{"-batch.pages 0", daemon.Config, []string{"is less than 1"}},
 		{"-once -database.url postgres://nobody:geheim@/x?host=" + t.TempDir(), daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help

@@ -20,7 +20,9 @@ func Run(ctx context.Context, p daemon.Process, version string, serve func(conte
 	switch {
 	case errors.As(err, &info):
 		return info.Answer(ctx, p.Stdout)
-	case s.PrintsConfig() && (err == nil || errors.As(err, &mistakes)):
+	case s.PrintFormat() == options.PrintAsFile && (err == nil || errors.As(err, &mistakes)):
+		return printFile(s, p, mistakes)
+	case s.PrintFormat() == options.PrintAsCommand && (err == nil || errors.As(err, &mistakes)):
 		return printConfig(s.Imported(), p.Stdout, set.Effective(), mistakes)
 	case s.Setup.On && (err == nil || lacksOnlyBrokers(err)):
 		return runSetup(ctx, s, p)

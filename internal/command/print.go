@@ -1,10 +1,14 @@
 package command
 
 import (
+	"errors"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
@@ -19,7 +23,63 @@ func printConfig(imported debezium.Result, w io.Writer, all []options.Setting, m
 			set = append(set, s)
 		}
 	}
-	var remarks []string
+	text, rejected := options.Print(settings.Program, set, importRemarks(imported), mistakes)
+	if _, err := io.WriteString(w, text); err != nil {
+		return err
+	}
+	return rejected
+}
+
+// printFile is -config.print=file. The output is usually redirected, so what remains to be done goes to stderr too.
+func printFile(s *settings.Settings, p daemon.Process, mistakes *options.MistakesError) error {
+	prunerWarnings := prunerWarnings(s)
+	text, toSupply, err := s.Set.PrintFile(options.FileRequest{
+		Remarks: slices.Concat(importRemarks(s.Imported()), prunerWarnings),
+		Skip:    belongsToCommand,
+		Values:  s.OverruledImports(),
+		CanWait: isConnectionOption,
+	}, mistakes)
+	if err != nil {
+		return err
+	}
+	if _, err := io.WriteString(p.Stdout, text); err != nil {
+		return err
+	}
+	var remaining strings.Builder
+	for _, sentence := range toSupply {
+		remaining.WriteString("to supply: " + sentence + "\n")
+	}
+	for _, warning := range prunerWarnings {
+		remaining.WriteString(warning + "\n")
+	}
+	_, err = io.WriteString(p.Stderr, remaining.String())
+	return err
+}
+
+// belongsToCommand selects the options of commands that run once. In a file, they would turn every start into that command.
+func belongsToCommand(name string) bool {
+	command, _, _ := strings.Cut(name, ".")
+	return ForPrinting[name] || name == "setup" || name == "check" || name == "dry-run" || command == "verify" || command == "resend"
+}
+
+// isConnectionOption selects the options that say where and as whom to connect. They do not affect the records.
+func isConnectionOption(name string) bool {
+	group, _, _ := strings.Cut(name, ".")
+	return slices.Contains([]string{"database", "bootstrap", "sasl", "ssl"}, group)
+}
+
+// prunerWarnings returns what the pruner would reject, such as a selection of tables that does not name any.
+func prunerWarnings(s *settings.Settings) (warnings []string) {
+	_, err := s.Pruner()
+	if found, ok := errors.AsType[*options.MistakesError](err); ok {
+		for _, mistake := range found.Mistakes {
+			warnings = append(warnings, "before you start outbox-pruner: "+mistake.Error())
+		}
+	}
+	return warnings
+}
+
+func importRemarks(imported debezium.Result) (remarks []string) {
 	for _, notice := range imported.Notices {
 		remarks = append(remarks, "notice: "+notice)
 	}
@@ -29,11 +89,7 @@ func printConfig(imported debezium.Result, w io.Writer, all []options.Setting, m
 	for _, unknown := range imported.Ignored {
 		remarks = append(remarks, "ignored, as by Debezium: "+unknown)
 	}
-	text, rejected := options.Print(settings.Program, set, remarks, mistakes)
-	if _, err := io.WriteString(w, text); err != nil {
-		return err
-	}
-	return rejected
+	return remarks
 }
 
 // ForPrinting are the options that ask for the output, or were read for it.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/rs/zerolog"
 
@@ -15,7 +16,7 @@ import (
 
 // imported reads Debezium's and Connect's configuration, and keeps what is to be said about it.
 type imported struct {
-	print  bool
+	print  options.PrintFormat
 	strict bool
 	after  string // transforms.after
 	server bool   // debezium.server
@@ -28,7 +29,7 @@ type imported struct {
 const configHelp = "; also accepts a Debezium connector configuration (JSON, Strimzi, Helm values, docker-compose, Debezium Server properties or .env) and Connect worker properties. Use - for standard input"
 
 func (i *imported) declare(g *options.Group) {
-	g.Bool(&i.print, "config.print", false, "print the effective configuration as a command line, list missing options, and exit")
+	g.PrintSwitch(&i.print, "print the effective configuration as a command line, or with =file as a -config file for the relay and the pruner, and exit; secrets are left out, and missing options are listed")
 	g.Bool(&i.strict, "config.strict", false, "reject keys that Debezium ignores, instead of logging a warning")
 	g.String(new(string), "config.connector", "", "`name` of the connector to import if the files define several")
 	g.List(new([]string), "config.ignore", nil, "`keys` of the imported configuration to ignore")
@@ -83,8 +84,25 @@ func logImport(log zerolog.Logger, result debezium.Result) {
 	}
 }
 
-// PrintsConfig reports whether -config.print was given.
-func (s *Settings) PrintsConfig() bool { return s.imported.print }
+// PrintFormat returns the value of -config.print.
+func (s *Settings) PrintFormat() options.PrintFormat { return s.imported.print }
+
+// OverruledImports returns the effective value of each option that the relay overrules because it was imported. In
+// the relay's own file, the imported value would be an error.
+func (s *Settings) OverruledImports() map[string]string {
+	values := map[string]string{}
+	heartbeat := &s.heartbeat
+	if len(heartbeat.ignored) > 0 && heartbeat.service.Query != s.Set.Text("heartbeat.action.query") {
+		values["heartbeat.action.query"] = ""
+	}
+	if heartbeat.service.Interval > 0 && heartbeat.sendRecords && heartbeat.service.Record == nil && len(heartbeat.ignored) > 0 {
+		values["heartbeat.records.enable"] = "false"
+	}
+	if s.imported.supplied(s.Set, "publication.publish.updates") {
+		values["publication.publish.updates"] = strconv.FormatBool(s.Relay.Replication.PublishUpdates)
+	}
+	return values
+}
 
 // Imported returns the result of importing Debezium's configuration.
 func (s *Settings) Imported() debezium.Result {

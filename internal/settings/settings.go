@@ -141,7 +141,7 @@ func Declare(version string) (*options.Set, *Settings) {
 // unlessPrinting leaves a rule out that looks at files, which a machine that only prints need not have.
 func (s *Settings) unlessPrinting(rule func() error) func() error {
 	return func() error {
-		if s.imported.print || s.routingOnly {
+		if s.imported.print != options.PrintNothing || s.routingOnly {
 			return nil
 		}
 		return rule()

@@ -38,13 +38,21 @@ func (s *Set) readFiles(paths []string) (r fileResult) {
 		files, owners = append(files, ConfigFile{Name: path, Content: content}), append(owners, owner)
 	}
 	importing := slices.Contains(owners, Foreign)
+	var forPeer []string
 	for i, file := range files {
 		if importing && owners[i] != Own {
 			r.foreign = append(r.foreign, file)
 			continue
 		}
 		as, errs := s.readLines(file.Name, file.Content)
+		if len(errs) > 0 && s.sharing.PeerImports != nil && s.sharing.PeerImports(file.Content) {
+			forPeer = append(forPeer, file.Name)
+			continue
+		}
 		r.out, r.mistakes = append(r.out, as...), append(r.mistakes, errs...)
+	}
+	if len(forPeer) > 0 {
+		r.unread, r.mistakes = true, append(r.mistakes, s.convertWithPeer(forPeer, paths))
 	}
 	return r
 }
@@ -84,14 +92,22 @@ func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes
 		if line = s.fromVariable(line, shared); line == "" {
 			continue
 		}
-		name, text, err := s.readLine(line, seen, shared)
+		name, text, escaped, err := s.cutEscapedLine(line)
+		if !escaped {
+			name, text, err = s.readLine(line, seen, shared)
+		} else if err == nil {
+			err = s.fileName(name, seen)
+		}
 		if err != nil {
 			mistakes = append(mistakes, fmt.Errorf("%s: %w", at.position(), err))
 			continue
 		}
 		seen[name] = at
-		_, written, _ := strings.Cut(line, "=")
-		s.keepForPeer(Assignment{Name: name, Text: written, Source: at})
+		written := text
+		if !escaped {
+			_, written, _ = strings.Cut(line, "=")
+		}
+		s.keepForPeer(peerLine{Assignment: Assignment{Name: name, Text: written, Source: at}, exact: escaped})
 		out = append(out, Assignment{name, text, at, nil})
 	}
 	if len(out) == 0 && len(mistakes) == 0 {

@@ -130,6 +130,9 @@ func (o *Option) head(word string) string {
 	if o.info && len(o.allowed) > 0 {
 		return head + "[=" + word + "]"
 	}
+	if o.variant != "" {
+		return head + "[=" + o.variant + "]"
+	}
 	if word != "" {
 		head += " " + word
 	}

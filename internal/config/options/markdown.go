@@ -31,6 +31,8 @@ func (o *Option) markdownRow(variablePrefix string) string {
 	switch {
 	case len(o.allowed) > 0:
 		values = "`" + strings.Join(o.allowed, "`, `") + "`"
+	case o.variant != "":
+		values = "`true`, `false`, `" + o.variant + "`"
 	case o.bool && !o.info:
 		values = "`true`, `false`"
 	}

@@ -110,6 +110,7 @@ type Option struct {
 	info     bool   // asks for something to be printed, and makes no sense in the environment or a file
 	answer   Text   // of such an option
 	allowed  []string
+	variant  string // a value that a switch accepts besides true and false
 	required bool
 	checks   []func(value any) error
 	set      func(text string) error // parses a text, checks it and stores it

@@ -77,8 +77,8 @@ type Set struct {
 
 	sharing    Sharing
 	peerValues map[string]string // by option name
-	peerLines  []Assignment      // the lines that only the other program reads; those of files are not interpreted yet
 	bothLines  []Assignment      // the lines without the prefix for options that both programs have, from the weakest to the strongest
+	peerLines  []peerLine
 
 	aliases        map[string]Alias // by old name
 	deprecatedUses []deprecatedUse
@@ -150,7 +150,7 @@ func (s *Set) parse(line []Assignment, lineMistakes []error, env []string) error
 	vars, varMistakes := s.readEnviron(env)
 	files := s.readFiles(configPaths(line, vars))
 	for _, a := range line {
-		s.keepForPeer(a)
+		s.keepForPeer(peerLine{Assignment: a, exact: true})
 	}
 	line = s.ownLines(line, false)
 	files.out = s.withoutReplaced(files.out, slices.Concat(vars, line))

@@ -35,14 +35,12 @@ func (s *Set) ParseAsPeerOf(other *Set, skip func(name string) bool) error {
 		if name, _ := s.sharing.cutPrefix(line.Name); skip(name) {
 			continue
 		}
-		if line.Source.Kind == File {
-			var err error
-			if line.Text, err = s.inFile(line.Name).interpret(line.Text); err != nil {
-				mistakes = append(mistakes, fmt.Errorf("%s: %w", line.Source.label(line.Name), err))
-				continue
-			}
+		var err error
+		if line.Text, err = line.value(s.inFile(line.Name)); err != nil {
+			mistakes = append(mistakes, fmt.Errorf("%s: %w", line.Source.label(line.Name), err))
+			continue
 		}
-		lines = append(lines, line)
+		lines = append(lines, line.Assignment)
 	}
 	mistakes = append(mistakes, s.apply(s.resolveAliases(s.ownLines(lines, s.hasPeerLine(lines))))...)
 	if report := s.report(slices.Concat(mistakes, s.missing(), s.broken())); report != nil {

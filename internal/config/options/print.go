@@ -24,10 +24,45 @@ func Print(program string, set []Setting, remarks []string, mistakes *MistakesEr
 	return b.String(), daemon.Reported(rejected)
 }
 
-// PrintConfig declares -config.print for a program that has no remarks to add.
+// PrintFormat is the value of -config.print.
+type PrintFormat int
+
+// The formats of -config.print.
+const (
+	PrintNothing PrintFormat = iota
+	PrintAsCommand
+	PrintAsFile
+)
+
+const fileFormat = "file"
+
+// PrintSwitch declares -config.print for a program that calls Print and PrintFile itself.
+func (g *Group) PrintSwitch(dst *PrintFormat, help string) {
+	o := declare(g, dst, "config.print", PrintNothing, "false", help, "", parsePrintFormat, nil)
+	o.bool, o.variant = true, fileFormat
+}
+
+func parsePrintFormat(text string) (PrintFormat, error) {
+	switch on, err := parseBool(text); {
+	case strings.EqualFold(strings.TrimSpace(text), fileFormat):
+		return PrintAsFile, nil
+	case err != nil:
+		return PrintNothing, errors.New("is not one of true, false, " + fileFormat)
+	case on:
+		return PrintAsCommand, nil
+	}
+	return PrintNothing, nil
+}
+
+// PrintConfig declares -config.print for a program that has no remarks to add. It cannot print a shared file, because
+// it does not know which of the other program's options are secrets.
 func (g *Group) PrintConfig() {
 	const help = "print the effective configuration as a command line, and exit"
 	g.Info("config.print", help, func(_ context.Context, asked *InfoError) (text string, _ error) {
+		if format, _ := parsePrintFormat(asked.Value); format == PrintAsFile {
+			advice := fmt.Errorf("-config.print: only %[1]s writes the file for both programs; run %[1]s -config.print=file with its options", g.set.sharing.PeerProgram)
+			return "", g.set.report([]error{advice})
+		}
 		var set []Setting
 		for _, setting := range g.set.Effective() {
 			if setting.Source.Kind != Default && setting.Name != configName {

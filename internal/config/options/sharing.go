@@ -2,8 +2,12 @@ package options
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 )
 
 // Sharing lets two programs read one file. Each ignores the options that only the other has.
@@ -26,6 +30,9 @@ type Sharing struct {
 	// Overrides extends an entry of Replaces to a value from a flag, a variable or another file, provided that
 	// a shared file sets one of the listed options. Otherwise the file only completes that value.
 	Overrides map[string][]string
+	// PeerImports recognizes a Debezium configuration, which only the other program can read. It is asked only about
+	// a file with errors, which are then replaced by the advice to convert the file.
+	PeerImports func(content []byte) bool
 }
 
 // Share makes Parse accept files that also configure another program.
@@ -120,8 +127,38 @@ func (s *Set) isShared(content []byte) bool {
 	return false
 }
 
+// convertWithPeer explains how to turn the files that only the other program reads into a shared file.
+func (s *Set) convertWithPeer(imported, all []string) error {
+	command := s.sharing.PeerProgram
+	for _, path := range all {
+		command += " -config " + shell.Quote(path)
+	}
+	// The shell empties the target before the command reads its input, so it must not be an existing configuration.
+	target := "outbox.conf"
+	if _, err := os.Stat(target); err == nil {
+		target = "outbox.converted.conf"
+	}
+	return fmt.Errorf("%s: this looks like a configuration of Debezium or Kafka Connect, which only %s can read. "+
+		"Convert it to a file for both programs, and pass that file with -config:\n      %s -config.print=file > %s",
+		strings.Join(imported, ", "), s.sharing.PeerProgram, command, target)
+}
+
+// peerLine is a line that only the other program reads.
+type peerLine struct {
+	Assignment
+	exact bool // Text is the value; otherwise it may still have quotes and a comment
+}
+
+// value interprets the line with the syntax of the option that it sets.
+func (l peerLine) value(o *Option) (string, error) {
+	if l.exact {
+		return l.Text, nil
+	}
+	return o.interpret(l.Text)
+}
+
 // keepForPeer records a line for ParseAsPeerOf, unless it sets one of this program's options.
-func (s *Set) keepForPeer(line Assignment) {
+func (s *Set) keepForPeer(line peerLine) {
 	if s.byName[line.Name] == nil {
 		s.peerLines = append(s.peerLines, line)
 	}

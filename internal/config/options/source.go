@@ -149,7 +149,7 @@ func (s *Set) splitArgs(args []string) ([]Assignment, []error) {
 		apart := i+1 < len(args) && (!o.bool || o.info && len(o.allowed) > 0 && !strings.HasPrefix(args[i+1], "-"))
 		switch {
 		case hasText:
-		case apart:
+		case apart, i+1 < len(args) && o.variant != "" && args[i+1] == o.variant:
 			i++
 			text = args[i]
 		case o.info:

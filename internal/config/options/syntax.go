@@ -2,6 +2,7 @@ package options
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -58,4 +59,33 @@ func (o *Option) interpretVariable(text string) string {
 		return text
 	}
 	return value
+}
+
+// fileLine returns the simplest line that is read back as exactly this value.
+func (o *Option) fileLine(name, value string) string {
+	if !utf8.ValidString(value) || strings.ContainsFunc(value, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return escapedLine(name, value)
+	}
+	for _, written := range []string{value, "'" + value + "'"} {
+		if read, err := o.interpret(written); err == nil && read == value {
+			return name + "=" + written
+		}
+	}
+	return escapedLine(name, value)
+}
+
+// escapedLine writes name:="value" with backslash escapes, which can hold any value, such as one with line breaks.
+func escapedLine(name, value string) string { return name + ":=" + strconv.Quote(value) }
+
+// cutEscapedLine reads what escapedLine writes. found is false for a line of another form.
+func (s *Set) cutEscapedLine(line string) (name, value string, found bool, err error) {
+	name, quoted, found := strings.Cut(line, ":=")
+	if !found || s.inFile(name) == nil {
+		return "", "", false, nil
+	}
+	quoted = strings.TrimSpace(quoted)
+	if value, err = strconv.Unquote(quoted); err != nil || quoted[0] != '"' {
+		return name, "", true, errors.New(name + `: the value after := must be in double quotes, with escapes such as \n, \" and \\; otherwise use =`)
+	}
+	return name, value, true, nil
 }

@@ -36,6 +36,7 @@ func Pruner() options.Sharing {
 		Peer:        strings.Fields(relayOptions),
 		Prefix:      Prefix,
 		OwnPrefix:   true,
+		PeerImports: looksLikeDebezium,
 		Conflicting: []string{"web.listen-address", "batch.size"}, // the relay's batch.size counts bytes
 		// A role of the pruner's own must not be combined with the relay's credentials, nor its URL with any part of the relay's.
 		// Package prunerconfig then restores the TLS options, and the credentials of the same role.
