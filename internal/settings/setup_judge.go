@@ -54,6 +54,18 @@ func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
 	if err := j.relay(ctx, asItself); err != nil || j.result.PrunerIsForeign || j.result.Locked != nil && ctx.Err() != nil {
 		return err
 	}
+	err = j.pruner(ctx, config, asItself)
+	if err == nil || j.result.PrunerHasRun || ctx.Err() != nil {
+		return err
+	}
+	for _, problem := range daemon.Apart(err) {
+		j.report.Warning(provision.UnusedPruner + ": " + problem.Error())
+	}
+	return nil
+}
+
+// pruner returns what would stop the pruner. The plan has warned about the inboxes that do not exist yet.
+func (j *setupJudge) pruner(ctx context.Context, config *provision.Config, asItself bool) error {
 	pruner, err := j.Pruner()
 	if err != nil { // the relay works without a pruner
 		if j.result.Changed {
@@ -69,11 +81,15 @@ func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
 	if !asItself {
 		return nil
 	}
-	return j.pruner(prune.Check(ctx, pruner.Build(prometheus.NewRegistry(), zerolog.Nop(), io.Discard)))
+	checked := pruner.Build(prometheus.NewRegistry(), zerolog.Nop(), io.Discard)
+	checked.Inbox.Tables = slices.DeleteFunc(slices.Clone(checked.Inbox.Tables), func(name replication.Name) bool {
+		return slices.Contains(j.result.MissingInboxes, name)
+	})
+	return prunerErrors(prune.Check(ctx, checked))
 }
 
 // tryLogin reports whether a program can log in from this host. It fails only if the server rejects
-// the configured password, which it would do from any host.
+// a password from the options, which it would do from any host.
 func (j *setupJudge) tryLogin(ctx context.Context, program string, database *postgres.Database) (bool, error) {
 	if j.Setup.URL != nil && database.URL == "" && database.Hostname == "" { // the options name only its role
 		return false, nil
@@ -85,7 +101,13 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 	}
 	role, roleErr := login(database)
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
-	if rejected && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM {
+	wrongPassword := rejected && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM
+	if wrongPassword && !database.OptionsGivePassword() {
+		j.report.Warning("the " + program + "'s login was not tested: no option gives its password, " +
+			"and the server rejects the one from PGPASSWORD or libpq's files for role " + role.Name)
+		return false, nil
+	}
+	if wrongPassword {
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role, "+
 			`so correct the configured one, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
 	}
@@ -132,8 +154,8 @@ func (j *setupJudge) repeats(name string) bool {
 // toleratedByStartup are the checks whose problems do not stop a relay that has its slot and another table to relay.
 var toleratedByStartup = []string{"postgresql.table", "postgresql.publication", "postgresql.progress"}
 
-// pruner returns the errors of its configuration, and those with a repair. Others concern the proof of delivery, which a running relay may yet provide.
-func (j *setupJudge) pruner(result report.Report) error {
+// prunerErrors returns the errors of the pruner's configuration, and those with a repair. Others concern the proof of delivery, which a running relay may yet provide.
+func prunerErrors(result report.Report) error {
 	var errs []error
 	for _, f := range result.Checks {
 		if f.Level == report.Error && (f.Code == daemon.Config || f.Repair != "") {

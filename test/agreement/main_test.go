@@ -1,7 +1,7 @@
 // Package agreement_test checks that -setup, -check, the relay and the pruner agree about a database. For each state:
 //
 //  1. If -setup exits with 0, the application's role can insert, the relay becomes ready and delivers, and the pruner
-//     deletes. A second -setup changes nothing.
+//     deletes once the warnings about it are heeded. A second -setup changes nothing.
 //  2. -check predicts whether the relay starts, with the same exit code and cause. So does the pruner's -check.
 //  3. The printed repairs, executed as printed, reach a working relay in at most three rounds. Every committed event
 //     then arrives, unless a message said that it would not.

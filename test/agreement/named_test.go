@@ -43,7 +43,7 @@ func accessStates() []state {
 		{name: "row-level security on the progress table, checked", history: setUp, damage: []string{progressRLS}, checkFirst: true,
 			says: []string{"row-level security"}, complete: true},
 		{name: "row-level security on the pruner's table", history: setUp, damage: []string{`ALTER TABLE outbox_pruner ENABLE ROW LEVEL SECURITY`},
-			exit: 2, says: []string{"DISABLE ROW LEVEL SECURITY"}, complete: true},
+			says: []string{"warning", "DISABLE ROW LEVEL SECURITY"}, complete: true},
 		{name: "publication without inserts", sql: []string{
 			plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'truncate')`, createSlot,
 		}, exit: 2, says: []string{"1 existing rows"}},

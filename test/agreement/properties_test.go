@@ -136,11 +136,28 @@ func (w *world) expect(out string) {
 // verifySetup follows an exit code 0.
 func (w *world) verifySetup() {
 	before := w.catalog()
-	if out, code := w.setup(""); code != 0 || !strings.Contains(out, "nothing was changed") || w.catalog() != before {
+	out, code := w.setup("")
+	if code != 0 || !strings.Contains(out, "nothing was changed") || w.catalog() != before {
 		w.t.Fatalf("a second -setup exits with %d, or changes something", code)
 	}
+	w.heedPrunerWarnings(out)
 	w.require(`SELECT has_database_privilege('$app', current_database(), 'CONNECT')`)
 	w.write("$app")
+}
+
+// heedPrunerWarnings executes the repairs for a pruner that has not run yet, because the operator is about to start one.
+func (w *world) heedPrunerWarnings(out string) {
+	for round := 0; ; round++ {
+		_, warnings, found := strings.Cut(out, "outbox-pruner has not run on this outbox yet")
+		if !found {
+			return
+		}
+		if round == maxRounds {
+			w.t.Fatalf("-setup warns about the pruner after %d rounds of repairs", round)
+		}
+		w.runPrintedSQL(warnings)
+		out, _ = w.setup("")
+	}
 }
 
 type finding struct {

@@ -36,6 +36,10 @@ type Result struct {
 	CreatedOutbox bool
 	// PrunerIsForeign means that the outbox is pruned by a role that the options do not name.
 	PrunerIsForeign bool
+	// PrunerHasRun means that a pruner has recorded a pass over one of the outboxes.
+	PrunerHasRun bool
+	// MissingInboxes lists the tables of inbox.table that the application has yet to create.
+	MissingInboxes []replication.Name
 	// Locked lists the tables that a query would have to wait for.
 	Locked []string
 }
@@ -105,6 +109,7 @@ func (r *runner) run(ctx context.Context) (err error) {
 	}
 	r.tell(r.report.Note, notes)
 	r.result.PrunerIsForeign, r.result.Locked = plan.PrunerIsForeign, plan.Locked
+	r.result.PrunerHasRun, r.result.MissingInboxes = plan.PrunerHasRun, plan.MissingInboxes
 	if len(r.errs) == 0 {
 		err = r.checkComplete(plan)
 	}
@@ -130,9 +135,20 @@ func (r *runner) untried(steps []*Step) []*Step {
 
 // checkComplete finds the grants that had no effect, for which PostgreSQL only warns.
 func (r *runner) checkComplete(plan *Plan) error {
-	for _, change := range plan.Changes() {
-		if change.Kind == Grant && r.outcomes[change] == applied {
-			return replication.Configuration.Problem("privilege", "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
+	for _, step := range plan.Steps {
+		for _, change := range step.Changes {
+			if change.Kind != Grant || r.outcomes[change] != applied {
+				continue
+			}
+			err := replication.Configuration.Problem("privilege", "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
+			switch {
+			case change.isRequired():
+				return err
+			case step.ifDenied != nil:
+				r.report.Warning(step.ifDenied.Error())
+			default:
+				r.report.Warning(change.without + ": " + err.Error())
+			}
 		}
 	}
 	return nil
@@ -184,12 +200,12 @@ func (r *runner) apply(ctx context.Context, steps []*Step) bool {
 		r.record(step, err)
 		switch isDenied := step.ifDenied != nil && hasCode(err, insufficientPrivilege); {
 		case err == nil:
-		case isDenied && step.optional:
+		case isDenied && step.isOptional():
 			r.report.Warning(step.ifDenied.Error())
 		case isDenied:
 			r.errs = append(r.errs, step.ifDenied)
-		case step.optional && !r.conn.IsClosed():
-			r.report.Warning(fmt.Sprintf("cannot %s: %v", step.purpose(), blockers.Explain(explain(err))))
+		case step.isOptional() && !r.conn.IsClosed():
+			r.report.Warning(fmt.Sprintf("%s: cannot %s: %v", step.Changes[0].without, step.purpose(), blockers.Explain(explain(err))))
 		default:
 			r.errs = append(r.errs, fmt.Errorf("cannot %s: %w", step.purpose(), blockers.Explain(explain(err))))
 			if failures++; !step.ofTable {

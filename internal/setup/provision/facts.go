@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -35,6 +36,8 @@ type Facts struct {
 	slotRow *progress.Registration           // for a relay whose tables have no position
 	// progressMigrated reports that the progress table has the columns of this release.
 	progressMigrated bool
+	// prunerHasRun reports that the current user sees a pruner's state for one of the outboxes.
+	prunerHasRun bool
 
 	accessFacts
 	neighborFacts
@@ -49,7 +52,7 @@ func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
-			f.readServer, f.readTables, f.readProgress, f.readContents, f.readAccess, f.readNeighbors, f.readLocks,
+			f.readServer, f.readTables, f.readProgress, f.readContents, f.readAccess, f.readNeighbors, f.readLocks, f.readPrunerState,
 		} {
 			if err := read(ctx, conn, c); err != nil {
 				return err
@@ -112,6 +115,19 @@ func (f *Facts) readProgress(ctx context.Context, conn *pgx.Conn, c *Config) err
 		}
 	}
 	return err
+}
+
+// readPrunerState asks about the outboxes by name, because the pruners of several relays may share a state table.
+func (f *Facts) readPrunerState(ctx context.Context, conn *pgx.Conn, c *Config) error {
+	state := f.tables[c.PrunerState]
+	if state == nil || !state.Usage || !state.Select || state.RowSecurity || slices.Contains(f.locked, state.String()) {
+		return nil
+	}
+	var names []string
+	for _, t := range f.outboxes {
+		names = append(names, t.String())
+	}
+	return conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+state.SQL()+" WHERE name = ANY ($1::text[]))", names).Scan(&f.prunerHasRun)
 }
 
 // hasRow reports whether the relay tracks a table. After a restore, the row of a dropped table can have another table's OID.

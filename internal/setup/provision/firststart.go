@@ -68,6 +68,7 @@ func (p *planner) mark(step *Step, t *table) {
 	if t.Access.Comment != "" {
 		comment = t.Access.Comment + "\n" + comment
 	}
-	step.optional = len(step.sql) == 0
-	step.add(Track, "record the relay's name in the comment of "+t.String(), "COMMENT ON TABLE "+t.SQL()+" IS "+replication.Literal(comment))
+	const without = "a restore of the outbox alone will look like a first start"
+	step.addChange(Change{Kind: Track, Text: "record the relay's name in the comment of " + t.String(), without: without},
+		"COMMENT ON TABLE "+t.SQL()+" IS "+replication.Literal(comment))
 }

@@ -22,7 +22,10 @@ type privilege struct {
 type need struct {
 	role       string
 	privileges string // separated by ", "
+	without    string // as in Change
 }
+
+func required(role, privileges string) need { return need{role: role, privileges: privileges} }
 
 func databaseObject(name string) string { return "DATABASE " + replication.Quote(name) }
 func schemaObject(name string) string   { return "SCHEMA " + replication.Quote(name) }
@@ -39,8 +42,11 @@ func (p *planner) lacking(object string, needs ...need) (missing []need) {
 			p.granted[key] = true
 			if i := slices.IndexFunc(missing, func(m need) bool { return m.role == n.role }); i >= 0 {
 				missing[i].privileges += ", " + name
+				if n.without == "" {
+					missing[i].without = ""
+				}
 			} else {
-				missing = append(missing, need{n.role, name})
+				missing = append(missing, need{n.role, name, n.without})
 			}
 		}
 	}
@@ -49,9 +55,12 @@ func (p *planner) lacking(object string, needs ...need) (missing []need) {
 
 func (p *planner) grant(step *Step, object string, needs ...need) {
 	for _, n := range p.lacking(object, needs...) {
-		step.add(Grant, fmt.Sprintf("grant %s on %s to %s", n.privileges, describeObject(object), n.role),
-			repair.GrantTable(n.privileges, object, n.role))
+		step.addChange(n.change(describeObject(object)), repair.GrantTable(n.privileges, object, n.role))
 	}
+}
+
+func (n need) change(object string) Change {
+	return Change{Kind: Grant, Text: fmt.Sprintf("grant %s on %s to %s", n.privileges, object, n.role), without: n.without}
 }
 
 func describeObject(object string) string {
@@ -60,26 +69,29 @@ func describeObject(object string) string {
 
 // grantTable includes the use of the table's schema.
 func (p *planner) grantTable(step *Step, name replication.Name, needs ...need) {
+	var usage []need
 	for _, n := range needs {
-		p.grant(step, schemaObject(name.Schema), need{n.role, "USAGE"})
+		usage = append(usage, need{n.role, "USAGE", n.without})
 	}
+	p.grant(step, schemaObject(name.Schema), usage...)
 	p.grant(step, name.SQL(), needs...)
 }
 
 // grantOutbox grants the privileges on an outbox and, if it has or gets a position, on its sequence.
 func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
-	onTable, onPosition := []need{{p.Relay.Name, "SELECT"}}, []need{{p.Relay.Name, "SELECT"}}
+	onTable, onPosition := []need{required(p.Relay.Name, "SELECT")}, []need{required(p.Relay.Name, "SELECT")}
 	for _, pruner := range p.prunersOf(t) {
-		onTable, onPosition = append(onTable, need{pruner, install.TablePrivileges}), append(onPosition, need{pruner, install.SequencePrivileges})
+		onTable = append(onTable, p.forPruner(pruner, install.TablePrivileges))
+		onPosition = append(onPosition, p.forPruner(pruner, install.SequencePrivileges))
 	}
 	for _, application := range p.Applications {
-		onTable = append(onTable, need{application, "INSERT"})
+		onTable = append(onTable, required(application, "INSERT"))
 	}
 	p.grantTable(step, t.Name, onTable...)
 	for _, application := range p.Applications {
-		p.admit(step, t, application, insertCommand)
+		p.admit(step, t, application, insertCommand, "")
 		for _, sequence := range t.sequences {
-			p.grant(step, sequenceObject(sequence.Name), need{application, "USAGE"})
+			p.grant(step, sequenceObject(sequence.Name), required(application, "USAGE"))
 		}
 	}
 	switch {
@@ -88,8 +100,7 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 	case positioned: // PostgreSQL has yet to name the sequence
 		object := "the position sequence of " + t.String()
 		for _, n := range p.lacking(object, onPosition...) {
-			step.add(Grant, fmt.Sprintf("grant %s on %s to %s", n.privileges, object, n.role),
-				ddl.GrantSequence(n.privileges, t.Name, p.Script.Position, n.role))
+			step.addChange(n.change(object), ddl.GrantSequence(n.privileges, t.Name, p.Script.Position, n.role))
 		}
 	}
 }
@@ -98,8 +109,12 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 func (p *planner) planConnect() {
 	step := &Step{}
 	for _, name := range p.roleNames() {
+		connect := required(name, "CONNECT")
+		if name != p.Relay.Name && !slices.Contains(p.Applications, name) {
+			connect = p.forPruner(name, "CONNECT")
+		}
 		if p.roles[name].login {
-			p.grant(step, databaseObject(p.database), need{name, "CONNECT"})
+			p.grant(step, databaseObject(p.database), connect)
 		}
 	}
 	p.plan.add(step)

@@ -32,7 +32,13 @@ const (
 type Change struct {
 	Kind Kind
 	Text string // in the imperative
+
+	// without is the consequence of leaving out an optional change. It is "" for one that the relay,
+	// or a pruner that is in use, depends on.
+	without string
 }
+
+func (c Change) isRequired() bool { return c.without == "" }
 
 // Step is one transaction.
 type Step struct {
@@ -44,11 +50,19 @@ type Step struct {
 	ofTable    bool  // other tables do not depend on it
 	after      *Step // it is skipped unless that one succeeded
 	ifDenied   error // reported instead of a failure for a missing privilege
-	optional   bool  // a failure is only a warning
 }
 
 func (s *Step) add(kind Kind, text string, sql ...string) {
-	s.Changes, s.sql = append(s.Changes, Change{kind, text}), append(s.sql, sql...)
+	s.addChange(Change{Kind: kind, Text: text}, sql...)
+}
+
+func (s *Step) addChange(change Change, sql ...string) {
+	s.Changes, s.sql = append(s.Changes, change), append(s.sql, sql...)
+}
+
+// isOptional reports whether a failure of the step is only a warning.
+func (s *Step) isOptional() bool {
+	return len(s.Changes) > 0 && !slices.ContainsFunc(s.Changes, Change.isRequired)
 }
 
 func (s *Step) purpose() string {
@@ -69,6 +83,10 @@ type Plan struct {
 	LacksPosition []replication.Name
 	// PrunerIsForeign means that the outbox is pruned by a role that the options do not name.
 	PrunerIsForeign bool
+	// PrunerHasRun means that a pruner has recorded a pass over one of the outboxes.
+	PrunerHasRun bool
+	// MissingInboxes lists the tables of inbox.table that the application has yet to create.
+	MissingInboxes []replication.Name
 	// Locked lists the tables that a query would have to wait for.
 	Locked []string
 }
@@ -77,16 +95,6 @@ func (p *Plan) add(step *Step) {
 	if len(step.sql) > 0 {
 		p.Steps = append(p.Steps, step)
 	}
-}
-
-// Changes returns the changes of all steps that the relay or the pruner depends on.
-func (p *Plan) Changes() (changes []Change) {
-	for _, step := range p.Steps {
-		if !step.optional {
-			changes = append(changes, step.Changes...)
-		}
-	}
-	return changes
 }
 
 type planner struct {
@@ -105,7 +113,8 @@ type planner struct {
 	createdSchemas map[string]bool
 	createdTables  []replication.Name
 	addsProgress   bool
-	bypassing      []string // roles that the operator is to exempt from row-level security
+	relayIsBlind   bool // the operator is told to exempt the relay's role from row-level security
+	prunerIsBlind  bool // the same for the pruner's role
 }
 
 // NewPlan compares a database with the configuration. After an error, nothing may be changed.
@@ -136,7 +145,7 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	p.checkProgressAccess()
 	p.warnAboutNewTables()
 	p.describeResult()
-	p.plan.Locked = p.locked
+	p.plan.Locked, p.plan.PrunerHasRun = p.locked, p.prunerHasRun
 	return &p.plan, nil
 }
 
@@ -223,11 +232,11 @@ func (p *planner) planProgress() {
 		step.add(Track, "add a row to "+name.String()+" that tracks slot "+p.Script.Name, p.Script.InsertSlotRow(p.firstStartSQL()))
 		p.addsProgress = true
 	}
-	p.grantTable(step, name, need{p.Relay.Name, "SELECT, UPDATE"})
+	p.grantTable(step, name, required(p.Relay.Name, "SELECT, UPDATE"))
 	for _, pruner := range distinct(append([]string{p.pruner.Name}, p.otherPruners...)) {
-		p.grantTable(step, name, need{pruner, install.ProgressPrivileges})
+		p.grantTable(step, name, p.forPruner(pruner, install.ProgressPrivileges))
 		if t != nil && pruner != p.Relay.Name {
-			p.admit(step, t, pruner, selectCommand)
+			p.admit(step, t, pruner, selectCommand, p.withoutPruner())
 		}
 	}
 	p.plan.add(step)
@@ -235,7 +244,7 @@ func (p *planner) planProgress() {
 
 // checkProgressAccess reports what keeps the relay from its progress once no grant is left to make.
 func (p *planner) checkProgressAccess() {
-	if p.progressProblem != nil && !slices.Contains(p.bypassing, p.Relay.Name) && !p.grantsOn(p.Script.Progress, p.Relay.Name) {
+	if p.progressProblem != nil && !p.relayIsBlind && !p.grantsOn(p.Script.Progress, p.Relay.Name) {
 		p.addProblem(p.progressProblem)
 	}
 }

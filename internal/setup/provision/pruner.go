@@ -7,6 +7,30 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 )
 
+// UnusedPruner begins the warnings that would be errors if a pruner had run. The relay works without a
+// pruner, so a deployment that has none must not fail for its sake.
+const UnusedPruner = "outbox-pruner has not run on this outbox yet, and would not work"
+
+// withoutPruner is Change.without for a change that only the pruner depends on.
+func (p *planner) withoutPruner() string {
+	if p.prunerHasRun {
+		return ""
+	}
+	return UnusedPruner
+}
+
+func (p *planner) forPruner(role, privileges string) need {
+	return need{role, privileges, p.withoutPruner()}
+}
+
+func (p *planner) addPrunerProblem(err error) {
+	if p.prunerHasRun {
+		p.addProblem(err)
+	} else {
+		p.warn("%s: %v", UnusedPruner, err)
+	}
+}
+
 // choosePruners finds the roles that already prune the outbox with a configuration of their own. They keep working. If the
 // options name no role for the pruner, one of them takes the relay's place, so that the relay's role gains nothing for it.
 func (p *planner) choosePruners() {
@@ -40,17 +64,21 @@ func (p *planner) planPruner() {
 	step, name := &Step{}, p.PrunerState
 	p.createSchema(step, PrunerState, name.Schema)
 	if t := p.tables[name]; t == nil {
-		step.add(PrunerState, "create the pruner's table "+name.String(), install.CreateStateSQL(name))
+		step.addChange(Change{Kind: PrunerState, Text: "create the pruner's table " + name.String(), without: UnusedPruner}, install.CreateStateSQL(name))
 		p.createdTables = append(p.createdTables, name)
 	} else {
-		p.admit(step, t, p.pruner.Name, allCommands)
+		p.admit(step, t, p.pruner.Name, allCommands, p.withoutPruner())
 	}
-	// The relay exports the time of the pruner's last pass.
-	p.grantTable(step, name, need{p.pruner.Name, install.StatePrivileges}, need{p.Relay.Name, "SELECT"})
+	p.grantTable(step, name, p.forPruner(p.pruner.Name, install.StatePrivileges),
+		need{p.Relay.Name, "SELECT", "the relay cannot report the pruner's last pass to the alert OutboxPrunerOverdue"})
 	for _, inbox := range p.Inboxes {
 		if p.tables[inbox] != nil {
-			p.grantTable(step, inbox, need{p.pruner.Name, install.TablePrivileges})
+			p.grantTable(step, inbox, p.forPruner(p.pruner.Name, install.TablePrivileges))
+			continue
 		}
+		p.plan.MissingInboxes = append(p.plan.MissingInboxes, inbox)
+		p.warn("inbox.table: %s does not exist, and outbox-pruner needs it; when the application has created it, "+
+			"run -setup again to grant the pruner's privileges", inbox)
 	}
 	p.plan.add(step)
 	if p.plan.PrunerIsForeign && len(step.sql) > 0 {
@@ -68,9 +96,9 @@ func (p *planner) planOptionalGrants() {
 		if i < len(p.optionalHeld) && p.optionalHeld[i] {
 			continue
 		}
-		step := &Step{optional: true}
-		step.ifDenied = fmt.Errorf("the pruner may keep more rows without a privilege that %s; a superuser can run: %s", grant.Purpose, grant.SQL)
-		step.add(Grant, "give role "+p.pruner.Name+" the privilege that "+grant.Purpose, grant.SQL)
+		const without = "the pruner may keep more rows"
+		step := &Step{ifDenied: fmt.Errorf("%s without a privilege that %s; a superuser can run: %s", without, grant.Purpose, grant.SQL)}
+		step.addChange(Change{Kind: Grant, Text: "give role " + p.pruner.Name + " the privilege that " + grant.Purpose, without: without}, grant.SQL)
 		p.plan.add(step)
 	}
 }

@@ -13,9 +13,9 @@ func (p *planner) planRoles() {
 		return
 	}
 	step := &Step{}
-	p.createRole(step, p.Relay)
+	p.createRole(step, p.Relay, p.addProblem)
 	if p.Pruner.Name != p.Relay.Name {
-		p.createRole(step, p.Pruner)
+		p.createRole(step, p.Pruner, p.addPrunerProblem)
 	}
 	p.plan.add(step)
 	if p.streams() && p.Relay.Name != "" && !p.roles[p.Relay.Name].replication {
@@ -23,16 +23,16 @@ func (p *planner) planRoles() {
 	}
 }
 
-func (p *planner) createRole(step *Step, wanted Role) {
+func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	name := replication.Quote(wanted.Name)
 	existing, exists := p.roles[wanted.Name]
 	switch {
 	case wanted.Name == "":
 	case exists && !existing.login:
-		p.needsOperator(fmt.Errorf("role %s is not allowed to log in", wanted.Name), "ALTER ROLE "+name+" LOGIN")
+		report(repair.SQL(fmt.Errorf("role %s is not allowed to log in", wanted.Name), "ALTER ROLE "+name+" LOGIN"))
 	case exists && wanted.IAM && p.hasIAM && !existing.iam:
-		p.needsOperator(fmt.Errorf("role %s is not a member of rds_iam, which database.auth=aws-iam needs; its password stops working once it is",
-			wanted.Name), "GRANT rds_iam TO "+name)
+		report(repair.SQL(fmt.Errorf("role %s is not a member of rds_iam, which database.auth=aws-iam needs; its password stops working once it is",
+			wanted.Name), "GRANT rds_iam TO "+name))
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)

@@ -2,7 +2,6 @@ package provision
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
@@ -29,7 +28,7 @@ func (p *planner) denies(t *table, role string, cmd command) bool {
 }
 
 // admit adds a policy for a role that has none for the command. It never widens an existing one.
-func (p *planner) admit(step *Step, t *table, role string, cmd command) {
+func (p *planner) admit(step *Step, t *table, role string, cmd command, without string) {
 	if !p.denies(t, role, cmd) {
 		return
 	}
@@ -37,18 +36,27 @@ func (p *planner) admit(step *Step, t *table, role string, cmd command) {
 	if cmd == insertCommand {
 		policy, clause = "insert_"+role, "FOR INSERT TO %s WITH CHECK (true)"
 	}
-	step.add(Grant, fmt.Sprintf("create a row-level security policy on %s that admits %s", t, role),
+	step.addChange(Change{Kind: Grant, Text: fmt.Sprintf("create a row-level security policy on %s that admits %s", t, role), without: without},
 		"CREATE POLICY "+replication.Quote(policy)+" ON "+t.SQL()+" "+fmt.Sprintf(clause, replication.Quote(role)))
 }
 
 // requireBypass reports the roles that must see every event. BYPASSRLS applies to all tables, so the operator grants it.
 func (p *planner) requireBypass(t *table, tracked bool) {
-	for _, role := range distinct([]string{p.Relay.Name, p.pruner.Name}) {
+	hides := func(role string) error {
+		return repair.SQL(fmt.Errorf("row-level security on %s could hide events from role %s", t, role), repair.BypassRLS(role))
+	}
+	isRestricted := func(role string) bool {
 		_, applies := p.restricted[roleOnTable{role, t.OID}]
-		blind := role == p.pruner.Name && (p.denies(t, role, selectCommand) || p.denies(t, role, deleteCommand))
-		if (applies && tracked || blind) && !slices.Contains(p.bypassing, role) {
-			p.bypassing = append(p.bypassing, role)
-			p.needsOperator(fmt.Errorf("row-level security on %s could hide events from role %s", t, role), repair.BypassRLS(role))
-		}
+		return applies
+	}
+	relay, pruner := p.Relay.Name, p.pruner.Name
+	if tracked && isRestricted(relay) && !p.relayIsBlind {
+		p.relayIsBlind = true
+		p.addProblem(hides(relay))
+	}
+	blind := (tracked && isRestricted(pruner)) || p.denies(t, pruner, selectCommand) || p.denies(t, pruner, deleteCommand)
+	if blind && !p.prunerIsBlind && (pruner != relay || !p.relayIsBlind) {
+		p.prunerIsBlind = true
+		p.addPrunerProblem(hides(pruner))
 	}
 }
