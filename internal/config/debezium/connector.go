@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
@@ -78,7 +79,7 @@ func (im *importer) setDefaults() {
 	im.setDefault("publication.publish.updates", "true", "Debezium")
 	if !im.connector.has("plugin.name") && !im.given("slot.name") {
 		im.notice(options.Source{}, "plugin.name is not set and defaults to decoderbufs, but the relay can only take over a pgoutput slot. "+
-			"If startup reports this, let Debezium drain the slot, then set -slot.name to a new name")
+			"If startup reports this, let Debezium drain the slot, then set %s to a new name", repair.Option("slot.name"))
 	}
 	if !im.connector.has("connector.class") {
 		im.notice(options.Source{}, "connector.class is not set; assuming the PostgreSQL connector")
@@ -208,7 +209,8 @@ func (im *importer) readTolerance(o *Option, s setting) {
 	}
 	im.notice(s.src, "Connect drops undeliverable events; the relay sends them to %s instead", deadLetters)
 	if !im.connector.has(deadLetters) && !im.given(o.Name) {
-		im.lacks(deadLetters, setting{src: s.src}, errors.New("errors.tolerance=all requires a dead-letter topic, because the relay never drops events; -errors.tolerance=none stops at an undeliverable event instead"))
+		im.lacks(deadLetters, setting{src: s.src}, errors.New("errors.tolerance=all requires a dead-letter topic, because the relay never drops events; "+
+			repair.Option("errors.tolerance")+"=none stops at an undeliverable event instead"))
 	}
 }
 
@@ -283,7 +285,8 @@ func (im *importer) checkPrefix() {
 	case strings.Contains(strings.ToLower(placement), ":envelope"):
 		where = "the envelope's schema"
 	case im.is("extended.headers.enabled", "true"):
-		where = "the header __debezium.context.connectorLogicalName of each record, unless -extended.headers.enabled=false disables these headers"
+		where = "the header __debezium.context.connectorLogicalName of each record, unless " + repair.Option("extended.headers.enabled") +
+			"=false disables these headers"
 	default:
 		return
 	}

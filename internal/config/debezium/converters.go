@@ -3,6 +3,7 @@ package debezium
 import (
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
 
@@ -122,7 +123,8 @@ func (im *importer) readConverter(side string) bool {
 	}
 	im.setDefault(name, "simple", "Kafka Connect")
 	if len(im.worker.keys) == 0 && !im.given(name) {
-		im.notice(options.Source{}, "header.converter is not set; using Connect's default, simple. If the worker overrides it, add the worker's file with -config")
+		im.notice(options.Source{}, "header.converter is not set; using Connect's default, simple. If the worker overrides it, add the worker's file with %s",
+			repair.Option("config"))
 	}
 	return true
 }
@@ -130,8 +132,9 @@ func (im *importer) readConverter(side string) bool {
 // refuseMissing says what decides where the worker does in Connect, and what the usual worker has.
 func (im *importer) refuseMissing(names []string) {
 	im.fail(options.Source{}, "%s: not set, so the connector inherits it from the Kafka Connect worker, whose configuration is missing. "+
-		"The debezium/connect image defaults to JsonConverter with schemas (see KEY_CONVERTER and VALUE_CONVERTER); to match that, add -%s=json. "+
-		"Otherwise pass the worker's properties or compose file with a second -config", strings.Join(names, " and "), strings.Join(names, "=json -"))
+		"The debezium/connect image defaults to JsonConverter with schemas (see KEY_CONVERTER and VALUE_CONVERTER); to match that, add %s=json. "+
+		"Otherwise pass the worker's properties or compose file with a second %s",
+		strings.Join(names, " and "), joinOptions(names, "=json "), repair.Option("config"))
 }
 
 // converter makes the flags of one converter.

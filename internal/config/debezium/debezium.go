@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
 
@@ -141,7 +142,7 @@ func (im *importer) suggest(key string) string {
 	case nearest == key:
 		return ": it belongs in the connector's configuration, not the worker's"
 	case !im.server && im.in.IsOption != nil && im.in.IsOption(key):
-		return ": it has no effect in this file; to apply it, set -" + key + " or use a separate -config file"
+		return ": it has no effect in this file; to apply it, set " + repair.Option(key) + " or use a separate " + repair.Option("config") + " file"
 	case nearest != "":
 		return "; did you mean " + nearest + "?"
 	}
@@ -155,11 +156,19 @@ func (im *importer) refuse(src options.Source, flags []string, format string, ar
 	case slices.ContainsFunc(flags, im.settled):
 		return
 	case len(flags) > 0:
-		reason += ". To continue, set -" + strings.Join(flags, " or -")
+		reason += ". To continue, set " + joinOptions(flags, " or ")
 	case src.Key != "":
-		reason += ". If you do not need it, add -config.ignore=" + src.Key
+		reason += ". If you do not need it, add " + repair.Option("config.ignore") + "=" + src.Key
 	}
 	im.Refusals = append(im.Refusals, errors.New(reason))
+}
+
+func joinOptions(names []string, separator string) string {
+	rendered := make([]string, len(names))
+	for i, name := range names {
+		rendered[i] = repair.Option(name)
+	}
+	return strings.Join(rendered, separator)
 }
 
 // fail notes a refusal that nothing but another configuration settles.
@@ -213,7 +222,8 @@ func (im *importer) lacks(flag string, s setting, err error) {
 		s.value = "" // what stands around the placeholder may be a part of the secret
 	}
 	reason := strings.ReplaceAll(err.Error(), "\n", ", ")
-	im.flags[flag] = options.Assignment{Name: flag, Text: s.value, Source: s.src, Lacks: fmt.Errorf("%s; otherwise set -%s", reason, instead)}
+	im.flags[flag] = options.Assignment{Name: flag, Text: s.value, Source: s.src, Lacks: fmt.Errorf("%s; otherwise set %s",
+		reason, repair.Option(instead))}
 }
 
 // value is what an option comes to; ok is false if it is not set or not known.

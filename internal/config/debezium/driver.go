@@ -3,6 +3,7 @@ package debezium
 import (
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 )
 
@@ -20,9 +21,11 @@ func (im *importer) readDriverProperty(s setting) bool {
 	case twin != nil:
 		im.notice(s.src, "not imported, because %s is set too", twin.Name)
 	case name == "ssl" && !im.connector.has("database.sslmode") && !im.given("database.sslmode") && strings.EqualFold(javaTrim(s.value), "true"):
-		im.warn(s.src, "this JDBC driver property is not imported, so TLS is not enforced; set -database.sslmode=verify-full")
+		im.warn(s.src, "this JDBC driver property is not imported, so TLS is not enforced; set %s=verify-full",
+			repair.Option("database.sslmode"))
 	case name != "ssl" && !tuning:
-		im.warn(s.src, "this JDBC driver property is not imported; if you need it, pass the connection as a JDBC URL in -database.url")
+		im.warn(s.src, "this JDBC driver property is not imported; if you need it, pass the connection as a JDBC URL in %s",
+			repair.Option("database.url"))
 	}
 	return true
 }
@@ -37,6 +40,7 @@ func (im *importer) readConnectionFactory(o *Option, s setting) {
 	case class == iamConnectionFactory:
 		im.setFlag(o.flag(), postgres.AuthAWSIAM, s.src)
 	default:
-		im.refuse(s.src, []string{o.flag()}, "Java classes are not supported, except for %s; set -database.auth to choose how the relay logs in", iamConnectionFactory)
+		im.refuse(s.src, []string{o.flag()}, "Java classes are not supported, except for %s; set %s to choose how the relay logs in",
+			iamConnectionFactory, repair.Option("database.auth"))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 const transactionalID = "transactional.id"
@@ -18,7 +20,8 @@ func (im *importer) readExactlyOnce() {
 		switch value, resolved := im.logic(s, transactionalID); strings.ToLower(javaTrim(value)) {
 		case "required":
 			im.setFlag(transactionalID, im.deriveTransactionalID(), s.src)
-			im.notice(s.src, "exactly-once delivery is enabled, and requires ACLs on the transactional id and its receipts topic; -transactional.id= disables it")
+			im.notice(s.src, "exactly-once delivery is enabled, and requires ACLs on the transactional id and its receipts topic; %s= disables it",
+				repair.Option("transactional.id"))
 			return
 		case "requested", "":
 		default:
@@ -29,7 +32,8 @@ func (im *importer) readExactlyOnce() {
 	}
 	s, found := im.worker.get("exactly.once.source.support")
 	if value, err := im.resolve(s, nil); found && (err != nil || strings.EqualFold(javaTrim(value), "enabled")) {
-		im.warn(s.src, "this worker delivers exactly once, but the relay delivers at least once; set -transactional.id to keep exactly-once delivery")
+		im.warn(s.src, "this worker delivers exactly once, but the relay delivers at least once; set %s to keep exactly-once delivery",
+			repair.Option("transactional.id"))
 	}
 }
 

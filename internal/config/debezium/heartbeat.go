@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/heartbeat"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -20,7 +21,7 @@ func (im *importer) readHeartbeatOption(o *Option, s setting) {
 	switch {
 	case im.given(o.flag()):
 	case err != nil:
-		im.notice(s.src, "ignored: %v; set -%s instead", err, o.flag())
+		im.notice(s.src, "ignored: %v; set %s instead", err, repair.Option(o.flag()))
 	case strings.TrimSpace(value) != "":
 		im.emit(o, s)
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
 
@@ -46,7 +47,8 @@ func (im *importer) readJAAS(_ *Option, s setting) {
 		im.lacksJAAS(s, err)
 	case plainIAM.MatchString(value): // sasl.mechanism says it all
 	case strings.Contains(value, "IAMLoginModule"):
-		im.refuse(s.src, []string{"sasl.mechanism"}, "options of IAMLoginModule are not supported; select a profile, and its role, with AWS_PROFILE, and use -sasl.mechanism=AWS_MSK_IAM")
+		im.refuse(s.src, []string{"sasl.mechanism"}, "options of IAMLoginModule are not supported; select a profile, and its role, with AWS_PROFILE, and use %s=AWS_MSK_IAM",
+			repair.Option("sasl.mechanism"))
 	case !loginModule.MatchString(value):
 		im.refuse(s.src, []string{"sasl.username"}, "unsupported login module; the relay supports PlainLoginModule, ScramLoginModule, OAuthBearerLoginModule and Amazon's IAMLoginModule")
 	default:

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
 
@@ -126,9 +127,11 @@ func (im *importer) choose(parts []part) *part {
 	case len(routers) == 1:
 		return routers[0]
 	case len(names) > 0:
-		im.fail(options.Source{}, "%d connectors have an Event Router: %s. Select one with -config.connector, and run one relay per connector", len(names), strings.Join(names, ", "))
+		im.fail(options.Source{}, "%d connectors have an Event Router: %s. Select one with %s, and run one relay per connector",
+			len(names), strings.Join(names, ", "), repair.Option("config.connector"))
 	case len(others) == 0:
-		im.fail(options.Source{}, "found a Kafka Connect worker configuration but no connector; add the connector's configuration with another -config")
+		im.fail(options.Source{}, "found a Kafka Connect worker configuration but no connector; add the connector's configuration with another %s",
+			repair.Option("config"))
 	case len(others) > 1 && others[0].owner == connector:
 		im.fail(options.Source{}, "%d connectors, none with an Event Router", len(others))
 	default:

@@ -3,6 +3,7 @@ package debezium
 import (
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/router"
 )
@@ -61,7 +62,6 @@ const (
 	otherTopic = "it changes the topics that predicates see"
 	confirms   = "the relay always confirms the position that Kafka has acknowledged; stop any other process that advances the slot"
 	neverSkips = "a row that cannot be read stops the relay; it is never skipped"
-	keepsSlot  = "the relay keeps its slot unless -slot.drop.on.stop is set as a relay option. Debezium drops it, so set this to false in the connector before you migrate"
 )
 
 // databaseOptions are about the connection, the slot and the publication.
@@ -74,7 +74,8 @@ func databaseOptions() []Option {
 		refused("database.sslfactory", "Java classes are not supported; use database.sslmode and database.sslrootcert", postgres.HarmlessSSLFactories...),
 		{Name: "plugin.name", Flag: noFlag, Default: "decoderbufs", Reason: "pgoutput only", read: (*importer).readPlugin},
 		{Name: "slot.name", Default: "debezium"},
-		told("slot.drop.on.stop", keepsSlot, "false"),
+		told("slot.drop.on.stop", "the relay keeps its slot unless "+repair.Option("slot.drop.on.stop")+" is set as a relay option. "+
+			"Debezium drops it, so set this to false in the connector before you migrate", "false"),
 		refused("slot.stream.params", "it changes the output of the slot"),
 		{Name: "publication.name", Default: "dbz_publication"},
 		{Name: "publication.autocreate.mode", Default: "all_tables"},
@@ -121,7 +122,8 @@ func rowOptions() []Option {
 		{Name: includeMessages, Reason: decoding, read: (*importer).readMessages},
 		{Name: excludeMessages, Reason: decoding, read: (*importer).readMessages},
 
-		old("database.server.name", "topic.prefix", "until 1.9, whose records have no __debezium.context headers: -extended.headers.enabled=false omits them"),
+		old("database.server.name", "topic.prefix", "until 1.9, whose records have no __debezium.context headers: "+
+			repair.Option("extended.headers.enabled")+"=false omits them"),
 		old("table.whitelist", "table.include.list", "until 1.9"),
 		old("table.blacklist", "table.exclude.list", "until 1.9"),
 		old("schema.whitelist", "schema.include.list", "until 1.9"),
@@ -168,7 +170,8 @@ func connectOptions() []Option {
 		{Name: "transforms", Flag: noFlag, Reason: "`-transforms.after`"},
 		{Name: "predicates", Flag: noFlag},
 		{Name: "errors.tolerance", read: (*importer).readTolerance},
-		told("errors.retry.timeout", "not imported: the relay retries transient errors indefinitely and reports not ready, unless -errors.retry.timeout is set as a relay option", "-1", "0"),
+		told("errors.retry.timeout", "not imported: the relay retries transient errors indefinitely and reports not ready, unless "+
+			repair.Option("errors.retry.timeout")+" is set as a relay option", "-1", "0"),
 		told("errors.retry.delay.max.ms", "not imported: retry.backoff.max.ms limits the relay's backoff", "60000"),
 		{Name: "errors.log.enable", Reason: "for dead letters"},
 		{Name: "errors.log.include.messages", Reason: "for dead letters: key and headers, never a payload"},
@@ -190,8 +193,9 @@ func connectOptions() []Option {
 }
 
 func routerOptions() []Option {
+	tracing := "with OpenTelemetry, Connect adds headers such as traceparent; the relay does so if " +
+		repair.Option("tracing.span.context.field") + " is set as a relay option"
 	const (
-		tracing = "with OpenTelemetry, Connect adds headers such as traceparent; the relay does so if -tracing.span.context.field is set as a relay option"
 		ignored = "until 1.9; 2.0 and later ignore it"
 		oldKey  = "the key if table.field.event.key is not set, until 1.9; 2.0 and later ignore it"
 	)
@@ -269,7 +273,8 @@ func producerOptions() []Option {
 		told("sasl.oauthbearer.assertion.private.key.file", "the relay signs no assertions; provide a signed one in sasl.oauthbearer.assertion.file"),
 		told("sasl.oauthbearer.jwt.retriever.class", "the relay reads a token file or uses the client credentials grant, not the jwt-bearer grant or a custom class",
 			oauthPackage+"DefaultJwtRetriever", oauthPackage+"ClientCredentialsJwtRetriever", oauthPackage+"FileJwtRetriever"),
-		told(transactionalID, "not imported, because Connect assigns its own; for exactly-once delivery, set -transactional.id"),
+		told(transactionalID, "not imported, because Connect assigns its own; for exactly-once delivery, set "+
+			repair.Option("transactional.id")),
 		refused("partitioner.class", "the relay uses Kafka's default partitioner", "org.apache.kafka.clients.producer.internals.DefaultPartitioner"),
 		refused("partitioner.ignore.keys", "the relay always partitions by key", "false"),
 		refused("interceptor.classes", "interceptors are Java classes that may change records"),

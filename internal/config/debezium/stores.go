@@ -1,6 +1,10 @@
 package debezium
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+)
 
 // tlsOptions are Kafka's ssl.* options, which Confluent's converter repeats under a prefix.
 func tlsOptions(prefix string) []Option {
@@ -26,7 +30,8 @@ func tlsOptions(prefix string) []Option {
 // PEM, or replaced by a flag. If it does need the password, loading it names the option.
 func (im *importer) readStorePassword(o *Option, s setting) {
 	if _, err := im.resolve(s, nil); err != nil && !im.given(o.flag()) {
-		im.notice(s.src, "not imported: %s; if the store has a password, set -%s.file", strings.ReplaceAll(err.Error(), "\n", ", "), o.flag())
+		im.notice(s.src, "not imported: %s; if the store has a password, set %s.file",
+			strings.ReplaceAll(err.Error(), "\n", ", "), repair.Option(o.flag()))
 		return
 	}
 	im.emit(o, s)

@@ -1,6 +1,10 @@
 package debezium
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+)
 
 // readProviders learns from the worker how its config providers are called.
 func (im *importer) readProviders() {
@@ -94,6 +98,7 @@ func (im *importer) readFormats(all *layer) {
 // readSink refuses sinks other than Kafka.
 func (im *importer) readSink(_ *Option, s setting) {
 	if sink, ok := im.logic(s); ok && !strings.EqualFold(javaTrim(sink), "kafka") {
-		im.refuse(s.src, nil, "the sink is %q, but the relay only supports Kafka; to switch to Kafka, also set -bootstrap.servers", sink)
+		im.refuse(s.src, nil, "the sink is %q, but the relay only supports Kafka; to switch to Kafka, also set %s",
+			sink, repair.Option("bootstrap.servers"))
 	}
 }

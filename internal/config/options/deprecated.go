@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // DeprecatedGroup is the title under which -help all lists aliases.
@@ -92,9 +94,9 @@ func (a Alias) resolve(assignment Assignment) (resolved Assignment, advice strin
 		advice = "remove it; it has no effect: " + a.Reason
 	case renamed:
 		assignment.Text = value
-		advice = fmt.Sprintf("use -%s=%s", a.Target, value)
+		advice = fmt.Sprintf("use %s=%s", repair.Option(a.Target), value)
 	case a.Name != a.Target:
-		advice = "use -" + a.Target
+		advice = "use " + repair.Option(a.Target)
 	}
 	return assignment, advice
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
@@ -28,7 +29,7 @@ func (s *Set) readFiles(paths []string) (r fileResult) {
 	for _, path := range paths {
 		content, err := readFile(path)
 		if err != nil {
-			r.unread, r.mistakes = true, append(r.mistakes, fmt.Errorf("-%s: %w", configName, err))
+			r.unread, r.mistakes = true, append(r.mistakes, fmt.Errorf("%s: %w", repair.Option(configName), err))
 			continue
 		}
 		owner := Own

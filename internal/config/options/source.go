@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // Kind says what kind of place a value came from.
@@ -49,7 +51,7 @@ func (s Source) label(name string) string {
 	case File:
 		return s.position() + ": " + name
 	default:
-		return "-" + name
+		return repair.Option(name)
 	}
 }
 

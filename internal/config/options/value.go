@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
@@ -149,11 +150,11 @@ var (
 func ReadSecret(option, path string) (string, error) {
 	content, err := textfile.Read(path)
 	if err != nil {
-		return "", fmt.Errorf("-%s: %w", option, err)
+		return "", fmt.Errorf("%s: %w", repair.Option(option), err)
 	}
 	secret := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
 	if secret == "" {
-		return "", fmt.Errorf("-%s: %s is empty", option, path)
+		return "", fmt.Errorf("%s: %s is empty", repair.Option(option), path)
 	}
 	return secret, nil
 }
