@@ -3,12 +3,11 @@ package pipeline
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -53,34 +52,35 @@ func (o Origin) Rejected(record *kafka.RecordError) error {
 func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
 	advice := "\nIf an option or a setting of Kafka is the cause, correct it and restart; the event is kept."
 	if canDeadLetter {
-		advice += "\nTo send such events to a dead-letter topic, restart with:\n\t-errors.tolerance all -errors.deadletterqueue.topic.name TOPIC"
+		advice += "\nTo send such events to a dead-letter topic, restart with:\n\t" +
+			repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String()
 	}
-	if flags := o.skipFlags(at, id); flags != "" {
-		advice += "\nTo skip this event, restart once with:\n\t" + flags
+	if options := o.skipOptions(at, id); len(options) > 0 {
+		advice += "\nTo skip this event, restart once with:\n\t" + options.String()
 	} else {
-		advice += "\nTo skip this event, exclude its row in the condition of -snapshot.where or -resend."
+		advice += "\nTo skip this event, exclude its row in the condition of " + repair.Option("snapshot.where") + " or -resend."
 	}
 	return advice + "\nSee docs/incidents.md."
 }
 
-// maxSuggestedID is the length in bytes of the longest id that skipFlags prints.
+// maxSuggestedID is the length in bytes of the longest id that skipOptions suggests.
 const maxSuggestedID = 64
 
-// skipFlags returns the flags that skip an event. An id is row data, and a log's
+// skipOptions returns the options that skip an event. An id is row data, and a log's
 // escaping can break shell quoting, so only ids that need no quoting are printed.
-func (o Origin) skipFlags(at Place, id []byte) string {
-	var flags []string
+func (o Origin) skipOptions(at Place, id []byte) repair.Options {
+	var options repair.Options
 	switch {
 	case at.Row == 0: // a snapshot row has no position
 	case o.Polled:
-		flags = append(flags, fmt.Sprintf("-skip.lsn '%s'", o.position(at.LSN)))
+		options = options.WithQuoted("skip.lsn", o.position(at.LSN))
 	default:
-		flags = append(flags, fmt.Sprintf("-skip.lsn '%s'", at))
+		options = options.WithQuoted("skip.lsn", at.String())
 	}
 	if len(id) <= maxSuggestedID && shell.Quote(string(id)) == string(id) {
-		flags = append(flags, "-skip.id "+string(id))
+		options = options.WithText("skip.id", string(id))
 	}
-	return strings.Join(flags, " ")
+	return options
 }
 
 // mismatchAdvice is the remedy for rows in the WAL that do not fit the options. It offers to discard them only
@@ -92,13 +92,13 @@ func (o Origin) mismatchAdvice(err error, optionsFitTable bool) string {
 		return ""
 	case errors.As(err, new(*router.AdditionalMissingError)):
 		return ". If these rows were written before the column was added, restart with this option until they are relayed:" +
-			"\n\t-table.field.additional.missing ignore"
+			"\n\t" + repair.With("table.field.additional.missing", "ignore").String()
 	case !errors.As(err, &required):
 		return ". Change that option or set it to an empty value, and restart; the events remain in the slot"
 	case !optionsFitTable:
 		return ". Correct those options or the table, and restart; the events remain in the slot"
 	}
-	then := "\nThen resend all rows of the table by restarting once with:\n\t-snapshot.mode when_needed"
+	then := "\nThen resend all rows of the table by restarting once with:\n\t" + repair.With("snapshot.mode", "when_needed").String()
 	if o.Recovers {
 		then = "\nThen restart; slot recovery sends the undelivered rows from the table"
 	}

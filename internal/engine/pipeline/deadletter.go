@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -31,8 +32,9 @@ func (h *Handler) reject(kind failure, err error) error {
 	causedByEvent := kind != rowFailure || errors.As(err, new(*router.RowError))
 	if discarded := h.event.checkComplete(); discarded != nil {
 		causedByEvent = false // a dead letter must hold the whole event
-		err = fmt.Errorf("%w. The event exceeds -max.row.size, so it cannot be dead-lettered either; "+
-			"to send it, raise -max.row.size (at most 128M), -max.request.size and the memory limit", err)
+		err = fmt.Errorf("%w. The event exceeds %s, so it cannot be dead-lettered either; "+
+			"to send it, raise %s (at most 128M), %s and the memory limit",
+			err, repair.Option("max.row.size"), repair.Option("max.row.size"), repair.Option("max.request.size"))
 	}
 	if causedByEvent && h.cfg.Errors.DeadLetters {
 		refusal := &kafka.Refusal{Stage: kafka.StageRoute, Topic: h.record.Topic, Partition: -1, Reason: kind.code, Detail: err.Error()}

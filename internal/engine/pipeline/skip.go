@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -84,7 +85,8 @@ func (s *skipper) matches(at Place, id []byte) (bool, error) {
 	}
 	if anyRow && s.ID == "" && at.Row > 1 {
 		return false, Fatal(replication.Configuration.Problem("skip",
-			"nothing was skipped, because transaction %[1]s has several events; select one with -skip.lsn '%[1]s#N' or -skip.id", s.LSN))
+			"nothing was skipped, because transaction %[1]s has several events; select one with %[2]s '%[1]s#N' or %[3]s",
+			s.LSN, repair.Option("skip.lsn"), repair.Option("skip.id")))
 	}
 	s.matched, s.matchedID = at, string(id)
 	return true, nil

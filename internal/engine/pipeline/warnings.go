@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -24,7 +25,7 @@ func (h *Handler) warnAboutRecord() {
 	if t := h.event.table; t != nil && t.unsentHeaders >= 0 && len(h.event.values[t.unsentHeaders].Bytes) > len("{}") {
 		t.unsentHeaders = -1 // once per table and session
 		h.cfg.Log.Warn().Str("table", t.name).Msg("the column headers has values that are not sent; " +
-			"to send them as Kafka headers, set -table.field.event.headers headers")
+			"to send them as Kafka headers, set " + repair.Setting("table.field.event.headers", "headers"))
 	}
 	if now := h.clock.millis; h.record.Timestamp < now-backdatedAge.Milliseconds() {
 		h.warnAboutTimestamp(time.UnixMilli(now))

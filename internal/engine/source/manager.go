@@ -125,7 +125,8 @@ func (m *Manager) perform(ctx context.Context, state State) (Source, error) {
 		return m.openPoller(ctx, action)
 	case RequireSetup:
 		if m.previous != nil {
-			return m.openUntracked(ctx, fmt.Errorf("progress table %s no longer has a row for %q; run outbox-relay with the same options and -setup", m.cfg.Polling.Progress, m.cfg.Polling.Name))
+			return m.openUntracked(ctx, fmt.Errorf("progress table %s no longer has a row for %q; %s",
+				m.cfg.Polling.Progress, m.cfg.Polling.Name, repair.RunSetupWithSameOptions()))
 		}
 		if err := polling.CheckRecovery(ctx, *m.effective.Polling); replication.ClassOf(err) == replication.Configuration {
 			return nil, fmt.Errorf("slot.recover: %w", err) // it says what the setup needs, as -check does

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -147,7 +148,8 @@ func (r *reporter) SlotMoved(slot string, from, to pglogrepl.LSN) {
 
 func (r *reporter) OrdinarySlot(slot, version string) {
 	r.log.Warn().Str("slot", slot).Str("version", version).
-		Msg("slot.failover has no effect before PostgreSQL 17, so a failover loses the slot; use -slot.recover")
+		Msg("slot.failover has no effect before PostgreSQL 17, so a failover loses the slot; use " +
+			repair.Setting("slot.recover", "true"))
 }
 
 func (r *reporter) StandbyBehind(_, message string) {
@@ -205,7 +207,8 @@ func (r leaseReporter) TookOver(owner string) {
 func (r leaseReporter) Vanished(table string, numbers int64) {
 	r.observer.PositionsVanished(numbers)
 	r.log.Error().Str("table", table).Int64("numbers", numbers).
-		Msg("outbox rows were deleted before they were read, and polling cannot recover them; leave cleanup to outbox-pruner, or use -mode replication")
+		Msg("outbox rows were deleted before they were read, and polling cannot recover them; leave cleanup to outbox-pruner, or use " +
+			repair.Setting("mode", "replication"))
 }
 
 func (r leaseReporter) NumberedAnew(table string, from int64) {

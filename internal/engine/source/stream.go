@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -28,7 +29,8 @@ func (m *Manager) openSlot(ctx context.Context, state State) (Source, error) {
 	session, err := start.Open(ctx, m.effective.Replication, &m.memory, m.report)
 	if err == nil && firstSession && session.Stream != nil && m.cfg.Replication.Snapshot == start.WhenNeeded {
 		m.report.log.Info().Str("slot", m.cfg.Replication.Slot).
-			Msg("snapshot skipped: -snapshot.mode when_needed found a usable slot; to send rows from before the slot was created, use -resend")
+			Msg("snapshot skipped: " + repair.Setting("snapshot.mode", "when_needed") +
+				" found a usable slot; to send rows from before the slot was created, use -resend")
 	}
 	if err != nil {
 		return nil, err
