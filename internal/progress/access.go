@@ -112,6 +112,6 @@ func (s Store) CheckWritable(ctx context.Context, conn *pgx.Conn) error {
 
 // NotMigrated is the error for a table that lacks the columns that slot recovery needs.
 func (s Store) NotMigrated() error {
-	return Misconfigured(repair.SQL(fmt.Errorf("%s lacks the columns that -slot.recover needs", s.Table),
+	return Misconfigured(repair.SQL(fmt.Errorf("%s lacks the columns that %s needs", s.Table, repair.Option("slot.recover")),
 		repair.WithLockTimeout(MigrationSQL(s.Table))))
 }

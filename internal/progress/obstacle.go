@@ -106,7 +106,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	}
 	if readable { // after polling, the stream's filter would discard them
 		advice += "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() +
-			"; let a relay with -slot.recover=false catch up, and stop it. "
+			"; let a relay with " + repair.Setting("slot.recover", "false") + " catch up, and stop it. "
 	}
 	return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptAllSQL())
 }

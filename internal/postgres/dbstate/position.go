@@ -153,7 +153,7 @@ func (t *Table) Explain(d Defect, role string) error {
 	column := "column " + p.Column + " of " + t.String()
 	switch d {
 	case NoColumn:
-		return fmt.Errorf("%s has no column %s (-table.field.position)", t.Name, p.Column)
+		return fmt.Errorf("%s has no column %s (%s)", t.Name, p.Column, repair.Option("table.field.position"))
 	case NotInteger, Smallint:
 		return fmt.Errorf("%s cannot order events: its type is %s, not bigint or integer", column, p.Type)
 	case NoSequence, NotAutomatic:

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // Slot is a row of pg_replication_slots. Columns that the server's version does not
@@ -64,7 +66,7 @@ func (s *Slot) Ahead(end pglogrepl.LSN) bool { return pglogrepl.LSN(s.ConfirmedF
 
 // Mismatch returns why no relay of this database can have read from the slot, with a reason for metrics, or nil.
 func (s *Slot) Mismatch(name, database string) (reason string, err error) {
-	const another = "; choose another with -slot.name"
+	another := "; choose another with " + repair.Option("slot.name")
 	switch {
 	case s.Type != "logical":
 		return "slot_type", fmt.Errorf("replication slot %q is %s, not logical%s", name, s.Type, another)

@@ -12,6 +12,8 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // magic starts a placeholder. PostgreSQL's text output never contains a zero byte; the random
@@ -28,7 +30,7 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("its %d bytes make the row larger than -max.row.size", e.Size)
+	return fmt.Sprintf("its %d bytes make the row larger than %s", e.Size, repair.Option("max.row.size"))
 }
 
 // Check returns an *Error if value is a placeholder.

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -53,7 +54,8 @@ func Recover(ctx context.Context, shared progress.Config) (cause progress.Recove
 }
 
 // ErrNoCheckpoint is returned by CheckRecovery until a relay has run with Config.Recover.
-var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with -slot.recover")
+var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with " +
+	repair.Setting("slot.recover", "true"))
 
 // CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
 // speaks against recovering a later loss. The error has the reason SlotLost if the next start

@@ -28,13 +28,15 @@ func noTable(ctx context.Context, conn *pgx.Conn, c *progress.Config) error {
 	if likely == nil {
 		return noTableProblem(&repair.Setup{Err: fmt.Errorf("no table matches %s", c.Tables)})
 	}
-	return noTableProblem(fmt.Errorf("no table matches %s; set -table.include.list to your outbox, probably %s", c.Tables, strings.Join(likely, " or ")))
+	return noTableProblem(fmt.Errorf("no table matches %s; set %s to your outbox, probably %s",
+		c.Tables, repair.Option("table.include.list"), strings.Join(likely, " or ")))
 }
 
 // checkTable reports what would lose events of a table or break their order.
 func checkTable(c *progress.Config, t *Table, role string) []error {
 	if t.Partition {
-		return []error{fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in -table.include.list, or exclude it", t)}
+		return []error{fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in %s, or exclude it",
+			t, repair.Option("table.include.list"))}
 	}
 	errs := []error{t.CheckSelect(role)}
 	if t.Mode != string(progress.Streams) || c.Recover {
@@ -48,7 +50,8 @@ func checkTable(c *progress.Config, t *Table, role string) []error {
 			if c.Position == dedicated {
 				dedicated = "relay_position"
 			}
-			errs = append(errs, needsColumn(c, dedicated, fmt.Sprintf("%v; the relay needs -table.field.position %s", t.Explain(defect, role), dedicated)))
+			errs = append(errs, needsColumn(c, dedicated, fmt.Sprintf("%v; the relay needs %s",
+				t.Explain(defect, role), repair.Setting("table.field.position", dedicated))))
 		default:
 			errs = append(errs, t.Explain(defect, role))
 		}
@@ -89,7 +92,8 @@ func orphanedRow(ctx context.Context, conn *pgx.Conn, c *progress.Config, orphan
 		Err: errors.New(problem + ", so its new events would not be sent; if it is retired, remove its progress row"),
 		SQL: []string{fmt.Sprintf("%s AND NOT %s", forget,
 			strings.NewReplacer("\n", " ", "\t", "").Replace(progress.StoreOf(c).Undelivered(name.SQL(), orphan.OID, "true")))},
-		Then: "check the result: DELETE 0 means that it has unsent events, so add " + dbstate.Pattern(name) + " to -table.include.list until they are sent",
+		Then: "check the result: DELETE 0 means that it has unsent events, so add " + dbstate.Pattern(name) + " to " +
+			repair.Option("table.include.list") + " until they are sent",
 	}
 }
 
