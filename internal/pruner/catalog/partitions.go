@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -44,7 +45,8 @@ func (t *Table) Partitions(ctx context.Context, conn *pgx.Conn, zone *time.Locat
 	if key == nil || !key.IsTime() {
 		return nil, replication.Configuration.Problem("partition",
 			"cannot manage the partitions of %s: it is not range-partitioned by one timestamp or date column; "+
-				"remove -partitions, -partitions.drop and -partitions.ahead", t.Name)
+				"remove %s, %s and %s",
+			t.Name, repair.Option("partitions"), repair.Option("partitions.drop"), repair.Option("partitions.ahead"))
 	}
 	var all []Partition
 	var from, to pgtype.Timestamptz

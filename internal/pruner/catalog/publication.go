@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -146,7 +147,8 @@ func (c Coverage) WrittenSinceSQL() string {
 func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	c := Coverage{publication: p.name}
 	if p.row == nil {
-		return c, replication.Configuration.Problem("no_publication", "publication %q does not exist; set -publication.name to the relay's publication", p.name)
+		return c, replication.Configuration.Problem("no_publication", "publication %q does not exist; set %s to the relay's publication",
+			p.name, repair.Option("publication.name"))
 	}
 	table, schema := p.tables[t.OID], p.schemas[layout.schema]
 	// A partition that is published through its parent may be sent under that one's name, which is not watched here.
@@ -158,7 +160,8 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 			"publication %q excludes %s, so delivery cannot be proven; remove the table from its EXCEPT list", p.name, t.Name)
 	case !named || !sent:
 		return c, replication.Configuration.Problem("publication_shape", "publication %q does not include %s, so delivery cannot be proven; "+
-			"set -publication.name to the relay's publication, or run outbox-relay with -setup", p.name, t.Name)
+			"set %s to the relay's publication, or %s",
+			p.name, t.Name, repair.Option("publication.name"), repair.Either("run outbox-relay with -setup", repair.RunSetup()))
 	case !p.row.isSet("pubinsert"):
 		return c, start.NoInserts(p.name)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -99,7 +100,8 @@ const ReasonSlotLost = "slot_lost"
 func (s *Slot) Check(name, publication, database string) error {
 	if s == nil {
 		return replication.Human.Problem("slot_missing", "replication slot %q does not exist: delivery cannot be proven, so no rows are deleted. "+
-			"If it was dropped or lost in a failover, events may be missing: follow the instructions in the relay's log. If it has another name, set -slot.name", name)
+			"If it was dropped or lost in a failover, events may be missing: follow the instructions in the relay's log. If it has another name, set %s",
+			name, repair.Option("slot.name"))
 	}
 	if reason, lost := s.Lost(); lost {
 		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
@@ -113,11 +115,13 @@ func (s *Slot) Check(name, publication, database string) error {
 		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
 			"Nothing is deleted; follow the instructions in the relay's log", name, pglogrepl.LSN(s.ConfirmedFlushLSN), s.end)
 	case s.Temporary:
-		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set -slot.name to a permanent slot", name)
+		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set %s to a permanent slot",
+			name, repair.Option("slot.name"))
 	case s.ConfirmedFlushLSN == 0:
 		return replication.Transient.Problem("slot_unready", "replication slot %q is still being created", name)
 	case !s.mayRead(publication):
-		return replication.Configuration.Problem("publication_shape", "replication slot %q is not streaming publication %q; set -publication.name to the relay's publication", name, publication)
+		return replication.Configuration.Problem("publication_shape", "replication slot %q is not streaming publication %q; set %s to the relay's publication",
+			name, publication, repair.Option("publication.name"))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -19,8 +20,8 @@ func (t *Table) CheckShards(publications []Coverage) error {
 			if !present[sibling] {
 				return replication.Configuration.Problem("publication_shape",
 					"cannot prune %s: publication %q covers one of %d shards, and no configured publication covers shard %d; "+
-						"use the relays' -slot.name and -publication.name with -shard.count %d",
-					t.Name, p.publication, sibling.Count, index, sibling.Count)
+						"use the relays' %s and %s with %s %d",
+					t.Name, p.publication, sibling.Count, index, repair.Option("slot.name"), repair.Option("publication.name"), repair.Option("shard.count"), sibling.Count)
 			}
 		}
 	}

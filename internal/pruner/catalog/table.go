@@ -97,7 +97,8 @@ func (t *Table) CheckPositions(role string) error {
 			repair.GrantSequence(install.SequencePrivileges, position.Sequence, role))
 	case len(defects) > 0:
 		return replication.Configuration.Problem("progress",
-			"table %s has no serial or identity column %q; set -table.field.position as in the relay", t.Name, position.Column)
+			"table %s has no serial or identity column %q; set %s as in the relay",
+			t.Name, position.Column, repair.Option("table.field.position"))
 	case t.RowSecurity:
 		return denied(fmt.Errorf("row-level security may hide undelivered rows of %s from this role", t.Name), repair.BypassRLS(role))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -38,7 +39,8 @@ func (s *pass) readRowTime(ctx context.Context) (*rowTime, error) {
 		column, err = s.table.KeyColumn(ctx, s.conn)
 		if err == nil && (column == nil || column.Type != pgtype.UUIDOID) {
 			err = replication.Configuration.Problem("age",
-				"cannot use -retention.by id: the key of %s does not begin with a UUIDv7 column; use column or observed", s.table.Name)
+				"cannot use %s: the key of %s does not begin with a UUIDv7 column; use column or observed",
+				repair.Setting("retention.by", "id"), s.table.Name)
 		}
 	}
 	if column == nil || err != nil {
@@ -48,9 +50,9 @@ func (s *pass) readRowTime(ctx context.Context) (*rowTime, error) {
 }
 
 func (s *pass) timestampColumn(ctx context.Context) (*catalog.Column, error) {
-	option := "-table.field.event.timestamp"
+	option := repair.Option("table.field.event.timestamp")
 	if s.target.inbox {
-		option = "-inbox.column"
+		option = repair.Option("inbox.column")
 	}
 	column, err := s.table.Column(ctx, s.conn, s.target.column)
 	switch {

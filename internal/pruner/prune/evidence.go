@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
@@ -142,7 +143,8 @@ func (s *pass) sight(v *view) (map[string]proof.Sighting, error) {
 			continue
 		case !v.usesSlot(relay.Name, s.table):
 			return nil, replication.Configuration.Problem("progress",
-				"table %s is not set up for relay %s, so its rows are kept; run outbox-relay with the same options and -setup", s.table.Name, relay.Name)
+				"table %s is not set up for relay %s, so its rows are kept; %s",
+				s.table.Name, relay.Name, repair.RunSetupWithSameOptions())
 		case v.slotErr != nil:
 			return nil, v.slotErr
 		case slot == nil && hasRow && row.Fresh:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 )
 
@@ -14,8 +15,8 @@ const inspectPages = 1024
 
 var (
 	errWritersWait = errors.New("other transactions wait for the partition")
-	errSlowInspect = errors.New("the application's statements lock every partition, and reading this one would block them for longer than -lock.timeout; " +
-		"raise that, or add the partition key to their conditions")
+	errSlowInspect = errors.New("the application's statements lock every partition, and reading this one would block them for longer than " +
+		repair.Option("lock.timeout") + "; raise that, or add the partition key to their conditions")
 )
 
 // inspection locks a partition until the end of the transaction, and reports whether it must stay.

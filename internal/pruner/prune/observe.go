@@ -52,7 +52,7 @@ func (s *pass) reportUnproven() {
 	s.updateStatus(func(t *TableStatus) { t.Unproven = s.unproven })
 	if s.unproven > 0 && s.once("unproven "+s.table.String()) {
 		s.log.Warn().Stringer("table", s.table.Name).Int64("rows", s.unproven).
-			Str("remedy", "-once -assume.relayed.before "+s.ledger.Since().UTC().Format(time.RFC3339Nano)).
+			Str("remedy", repair.With("once", "true").With("assume.relayed.before", s.ledger.Since().UTC().Format(time.RFC3339Nano)).String()).
 			Msg("keeping expired rows without proof of delivery; if outbox-relay -verify finds them in Kafka, run the pruner with the options in remedy")
 	}
 }
@@ -66,7 +66,7 @@ func (s *pass) reportBreaks(slots []string) {
 		s.cfg.Metrics.breaks.WithLabelValues(s.table.String(), slot).Inc()
 		s.log.Warn().Str("slot", slot).Stringer("table", s.table.Name).
 			Msg("proof of delivery interrupted: the slot, publication or table changed, or the server crashed or failed over; " +
-				"rows committed since the last pass are kept, see -assume.relayed.before")
+				"rows committed since the last pass are kept, see " + repair.Option("assume.relayed.before"))
 	}
 }
 
@@ -90,7 +90,8 @@ func (s *pass) reportUnlistedSlots(slots []string) {
 	for _, slot := range slots {
 		if s.once("unlisted " + s.table.String() + " " + slot) {
 			s.log.Warn().Stringer("table", s.table.Name).Str("slot", slot).
-				Msg("another slot may stream this table, and the pruner does not wait for it; add it to -slot.name if its consumer needs the rows")
+				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + repair.Option("slot.name") +
+					" if its consumer needs the rows")
 		}
 	}
 }
@@ -108,8 +109,9 @@ func (s *pass) unverifiable() (warnings []string) {
 	for _, relay := range s.cfg.Slots {
 		if s.evidence.Unverifiable[relay.Name] {
 			warnings = append(warnings, fmt.Sprintf("slot %s cannot prove delivery, so the rows of %s are kept: publication %q %s; "+
-				"run outbox-relay with -slot.recover -setup, so that delivery is proven by position",
-				relay.Name, s.table.Name, relay.Publication, s.coverage[relay.Name].Unverifiable))
+				"%s, so that delivery is proven by position",
+				relay.Name, s.table.Name, relay.Publication, s.coverage[relay.Name].Unverifiable,
+				repair.Either("run outbox-relay with -slot.recover -setup", "call outboxrelay.Setup with slot.recover=true")))
 		}
 	}
 	return warnings
@@ -132,7 +134,7 @@ func (s *pass) measure(ctx context.Context, leaves []uint32) error {
 	}
 	if stats.Updates > 0 && !s.target.inbox && s.once("updates "+s.table.String()) {
 		s.log.Warn().Stringer("table", s.table.Name).Int64("updates", stats.Updates).
-			Msg("outbox rows were updated; without -table.field.event.timestamp an update restarts retention, " +
+			Msg("outbox rows were updated; without " + repair.Option("table.field.event.timestamp") + " an update restarts retention, " +
 				"and the row may then be deleted although it was never published")
 	}
 	var oldest time.Time

@@ -184,7 +184,8 @@ func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 		return replication.Human.Problem("partition", "%w: %s; drop these objects, or, for a foreign key, grant the table's owner %s to %s so that it can detach the partition first",
 			err, server.Detail, replication.Quote(s.table.Owner), replication.Quote(s.conn.Config().User))
 	case hasCode(err, dependentObjects):
-		return replication.Human.Problem("partition", "%w: %s; drop these objects, or use -partitions detach", err, server.Detail)
+		return replication.Human.Problem("partition", "%w: %s; drop these objects, or use %s",
+			err, server.Detail, repair.Setting("partitions", "detach"))
 	}
 	return replication.ClassOf(err).Problem("partition", "%w", err)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -51,7 +52,8 @@ type pass struct {
 func (s *pass) prepare(ctx context.Context) (err error) {
 	if s.table == nil {
 		return replication.Configuration.Problem("no_table",
-			"table %s does not exist in database %q; check -table.include.list or -inbox.table, which expect schema.table", s.target.name, s.conn.Config().Database)
+			"table %s does not exist in database %q; check %s or %s, which expect schema.table",
+			s.target.name, s.conn.Config().Database, repair.Option("table.include.list"), repair.Option("inbox.table"))
 	}
 	s.rowSecurity = s.table.RowSecurity
 	if err := s.table.Check(s.conn.Config().User); err != nil {

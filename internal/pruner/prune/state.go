@@ -31,7 +31,8 @@ func (s *pass) loadLedger(ctx context.Context) error {
 	}
 	if err := json.Unmarshal(text, s.ledger); err != nil {
 		return replication.Human.Problem("state", "%w", repair.SQL(
-			fmt.Errorf("the pruner's state for %s is invalid: %w; starting over keeps all existing rows (see -assume.relayed.before)", s.table, err),
+			fmt.Errorf("the pruner's state for %s is invalid: %w; starting over keeps all existing rows (see %s)",
+				s.table, err, repair.Option("assume.relayed.before")),
 			"DELETE FROM "+state+" WHERE name = "+replication.Literal(s.table.String())))
 	}
 	return nil
@@ -65,7 +66,8 @@ func (s *pass) stateError(do string, err error) error {
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
 		return replication.Configuration.Problem("state", "%w", repair.SQL(
-			fmt.Errorf("%w; set -state.table, run outbox-relay with -setup, or create the table", err),
+			fmt.Errorf("%w; set %s, %s, or create the table",
+				err, repair.Option("state.table"), repair.Either("run outbox-relay with -setup", repair.RunSetup())),
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case isRowSecurity(err):
 		return replication.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
@@ -142,7 +143,8 @@ func (s *Settings) completePartitions(set *options.Set) error {
 		return nil
 	}
 	if set.Source("partitions").Kind != options.Default && s.Prune.Partitions != prune.Drop {
-		return fmt.Errorf("partitions.drop: conflicts with -partitions %s; remove one of them", s.Prune.Partitions)
+		return fmt.Errorf("partitions.drop: conflicts with %s %s; remove one of them",
+			repair.Option("partitions"), s.Prune.Partitions)
 	}
 	s.Prune.Partitions = prune.Drop
 	return nil
