@@ -49,11 +49,11 @@ func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstat
 	tables, err := selection.Overlooked(ctx, conn, n.Polling.Name, n.DefaultTables)
 	for _, t := range tables {
 		if n.DefaultTables {
-			n.warn("other_table", "", "%s also looks like an outbox, but only the default %s is relayed; set -table.include.list to choose",
-				t, selection.Selected[0])
+			n.warn("other_table", "", "%s also looks like an outbox, but only the default %s is relayed; set %s to choose",
+				t, selection.Selected[0], repair.Option("table.include.list"))
 		} else {
 			n.warn("other_table", "", "%s also looks like an outbox, but is not relayed; if the application writes events to it, "+
-				"add %s to -table.include.list", t, dbstate.Pattern(t.Name))
+				"add %s to %s", t, dbstate.Pattern(t.Name), repair.Option("table.include.list"))
 		}
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
-	"github.com/outbox-relay/outbox-relay/internal/base/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -134,12 +134,12 @@ func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.Ra
 			return nil
 		case configured:
 		case sample.objects > 0:
-			n.warn("headers", "-"+headersOption+" "+shell.Quote(sample.column),
+			n.warn("headers", repair.Setting(headersOption, sample.column),
 				"column %s of %s seems to hold headers, which are not sent", sample.column, rel)
 			return nil
 		case unused == "":
-			unused = fmt.Sprintf("column %s of %s is not sent; if it is for headers, set -%s %s",
-				sample.column, rel, headersOption, shell.Quote(sample.column))
+			unused = fmt.Sprintf("column %s of %s is not sent; if it is for headers, set %s",
+				sample.column, rel, repair.Setting(headersOption, sample.column))
 		}
 	}
 	if unused != "" {
@@ -168,6 +168,6 @@ func (n *notes) invalidHeaders(rel *schema.Relation, sample *headerSample, confi
 		n.warn("headers", "", `%s, so such an event gets the whole text as header __outbox_relay.invalid_headers; write {"name": "value"}`, problem)
 		return
 	}
-	n.warn("headers", "", `%s, and is not sent; write {"name": "value"} and set -%s, `+
-		"or send its text as one header with -table.fields.additional.placement", problem, headersOption)
+	n.warn("headers", "", `%s, and is not sent; write {"name": "value"} and set %s, `+
+		"or send its text as one header with %s", problem, repair.Option(headersOption), repair.Option("table.fields.additional.placement"))
 }

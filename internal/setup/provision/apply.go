@@ -276,7 +276,8 @@ func (r *runner) executeConcurrently(ctx context.Context, sql string) error {
 	return errors.Join(err, resetErr)
 }
 
-const adminAdvice = "give -setup.url an administrator who has CREATEROLE and CREATE on the database and the schema, and who owns the existing tables"
+var adminAdvice = "give " + repair.SetupURL() +
+	" an administrator who has CREATEROLE and CREATE on the database and the schema, and who owns the existing tables"
 
 // SQLSTATEs.
 const (
@@ -297,7 +298,8 @@ func explain(err error) error {
 	case !ok:
 		return err
 	case pg.Code == lockNotAvailable:
-		return replication.Transient.Problem("lock", "another transaction holds a lock that the setup needs; run -setup again when it has ended")
+		return replication.Transient.Problem("lock", "another transaction holds a lock that the setup needs; %s again when it has ended",
+			repair.RunSetup())
 	case pg.Code == insufficientPrivilege:
 		return replication.Configuration.Problem("privilege", "%s; %s", pg.Message, adminAdvice)
 	case pg.Hint != "":

@@ -29,19 +29,19 @@ func (p *planner) checkRelayName() error {
 		return nil
 	}
 	name := p.Script.Name
-	const advice = "for a second relay, set -slot.name and -publication.name to names of its own"
+	advice := fmt.Sprintf("for a second relay, set %s and %s to names of its own", repair.Option("slot.name"), repair.Option("publication.name"))
 	for _, t := range p.unselected {
 		hasRow := p.hasRow(t.OID)
 		switch {
 		case hasRow && (t.Partition || p.wasSelected(&t.Table)):
 			return nil
 		case hasRow:
-			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to -table.include.list; "+
+			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to %s; "+
 				"if the table is retired and its events are sent, remove its progress row with %s",
-				name, t.Name, advice, progress.Store{Table: p.Script.Progress, Relay: name}.DeleteSQL(t.OID))
+				name, t.Name, advice, repair.Option("table.include.list"), progress.Store{Table: p.Script.Progress, Relay: name}.DeleteSQL(t.OID))
 		case p.slotRow != nil && t.publishedAny && t.HasMark(name):
-			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to -table.include.list, "+
-				"or remove it from the publication", name, t.Name, advice)
+			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to %s, "+
+				"or remove it from the publication", name, t.Name, advice, repair.Option("table.include.list"))
 		}
 	}
 	return nil
@@ -68,8 +68,8 @@ func (p *planner) checkPublicationName() error {
 		return nil
 	}
 	conflict := func(reader string) error {
-		return fmt.Errorf("publication %q belongs to %s, which would also receive this relay's events; set -publication.name to a name of its own",
-			p.Script.Publication, reader)
+		return fmt.Errorf("publication %q belongs to %s, which would also receive this relay's events; set %s to a name of its own",
+			p.Script.Publication, reader, repair.Option("publication.name"))
 	}
 	if slot, recorded := p.publication.Slot(); recorded && slices.Contains(p.otherSlots, slot) {
 		return conflict("the relay with slot " + slot)
@@ -114,8 +114,8 @@ func (p *planner) warnAboutNewTables() {
 	}
 	if at := slices.IndexFunc(p.wanted, (*table).isNew); at >= 0 {
 		if similar := p.lookAlikes(); similar != nil {
-			p.warn("%s is created empty, although the database has %s; if the application writes its events there, correct -table.include.list",
-				p.wanted[at].Name, joinNames(similar))
+			p.warn("%s is created empty, although the database has %s; if the application writes its events there, correct %s",
+				p.wanted[at].Name, joinNames(similar), repair.Option("table.include.list"))
 		}
 	}
 	for _, pub := range p.widePublications {

@@ -55,10 +55,11 @@ func (p *planner) chooseOutboxes() error {
 	}
 	switch similar := p.lookAlikes(); {
 	case p.Script.Implicit && len(p.outboxes) == 0 && similar != nil:
-		return fmt.Errorf("table %s does not exist, but the database has %s; set -table.include.list to the table to use or create",
-			p.Script.Tables[0], joinNames(similar))
+		return fmt.Errorf("table %s does not exist, but the database has %s; set %s to the table to use or create",
+			p.Script.Tables[0], joinNames(similar), repair.Option("table.include.list"))
 	case len(p.wanted) == 0 && !p.Filter.None:
-		return fmt.Errorf("no table matches %s; create one first, or give -table.include.list a name like schema.table to create", p.Filter)
+		return fmt.Errorf("no table matches %s; create one first, or give %s a name like schema.table to create",
+			p.Filter, repair.Option("table.include.list"))
 	}
 	return nil
 }
@@ -137,15 +138,16 @@ func (p *planner) mayTrack(t *table) bool {
 	case t.isNew():
 		return true
 	case t.Partition:
-		p.needsOperator(fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in -table.include.list", t))
+		p.needsOperator(fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in %s",
+			t, repair.Option("table.include.list")))
 	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
 		for _, defect := range t.Position.Check(dbstate.ForSetup) {
 			p.addProblem(p.explainPosition(t, defect))
 		}
 	case !t.hasPosition() && !p.AddPosition:
 		p.plan.LacksPosition = append(p.plan.LacksPosition, t.Name)
-		p.needsOperator(fmt.Errorf("%s has no column %s, which slot recovery needs; run -setup with -slot.recover to add it, but %s",
-			t, p.Script.Position, repair.ColumnHazard))
+		p.needsOperator(fmt.Errorf("%s has no column %s, which slot recovery needs; %s with %s to add it, but %s",
+			t, p.Script.Position, repair.RunSetup(), repair.Setting("slot.recover", "true"), repair.ColumnHazard))
 	case !p.streams() && !t.hasPosition() && t.large && p.joins(t):
 		p.needsOperator(fmt.Errorf("the existing rows of %s need positions to be sent, and its writers must wait while they are numbered; "+
 			"at a quiet time, run the SQL that -print-ddl=adopt prints with the same options (without =adopt, only new rows are sent)", t))
@@ -159,10 +161,11 @@ func (p *planner) mayTrack(t *table) bool {
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
 	err := t.Explain(defect, p.Relay.Name)
 	if problem, fixable := errors.AsType[*repair.Problem](err); fixable {
-		problem.Then = "run -setup again"
+		problem.Then = repair.RunSetup() + " again"
 		return problem
 	}
-	return fmt.Errorf("%w; set -table.field.position to a serial or identity column, or to an unused name for -setup to add one", err)
+	return fmt.Errorf("%w; set %s to a serial or identity column, or to an unused name for %s to add one",
+		err, repair.Option("table.field.position"), repair.SetupName())
 }
 
 func (p *planner) track(step *Step, t *table) {

@@ -52,7 +52,7 @@ func scramVerifier(password string) (string, error) {
 	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", scramIterations, encode(salt), encode(stored[:]), encode(key("Server Key"))), nil
 }
 
-const hashedPasswordHint = "If the server rejects hashed passwords, create the role yourself and run -setup again."
+const hashedPasswordHint = "If the server rejects hashed passwords, create the role yourself and run the setup again."
 
 // setPasswordSQL replaces its errors with new ones, because their context would quote the verifier.
 const setPasswordSQL = `DO $$

@@ -190,7 +190,8 @@ func (p *planner) checkServer() {
 		case problem.About == "version":
 			p.addProblem(problem.Err)
 		case problem.About == "wal_level" && p.streams():
-			p.addProblem(fmt.Errorf("%w; or use -mode polling, which needs no change of the server", problem.Err))
+			p.addProblem(fmt.Errorf("%w; or use %s, which needs no change of the server",
+				problem.Err, repair.Setting("mode", "polling")))
 		}
 	}
 }
@@ -268,7 +269,8 @@ func (p *planner) describeResult() {
 		return
 	}
 	if p.first {
-		p.note("events written before the relay's first start are not sent, unless it has -snapshot.mode initial")
+		p.note("events written before the relay's first start are not sent, unless it has %s",
+			repair.Setting("snapshot.mode", "initial"))
 	}
 	if !p.NoRecovery {
 		cause, advice := p.whyNoRecovery()
@@ -282,9 +284,9 @@ func (p *planner) whyNoRecovery() (cause, advice string) {
 			explained := repair.Explain(t.Explain(defects[0], p.Relay.Name))
 			if explained.Repair == "" {
 				return explained.Cause, "set table.field.position to another serial or identity column, " +
-					"or to an unused name, and run -setup with -slot.recover"
+					"or to an unused name, and " + repair.RunSetup() + " with " + repair.Setting("slot.recover", "true")
 			}
-			return explained.Cause, "run -setup again after " + explained.Repair
+			return explained.Cause, repair.RunSetup() + " again after " + explained.Repair
 		}
 	}
 	return "not every outbox has a position column", p.positionAdvice(p.wanted)
@@ -293,9 +295,9 @@ func (p *planner) whyNoRecovery() (cause, advice string) {
 // positionAdvice prefers a column that the tables already have.
 func (p *planner) positionAdvice(tables []*table) string {
 	if column := commonCandidate(tables); column != "" {
-		return "set table.field.position=" + column + " and run -setup again"
+		return "set table.field.position=" + column + " and " + repair.RunSetup() + " again"
 	}
-	return "run -setup with -slot.recover, which adds the column " + p.Script.Position + "; " + repair.ColumnHazard
+	return repair.RunSetup() + " with " + repair.Setting("slot.recover", "true") + ", which adds the column " + p.Script.Position + "; " + repair.ColumnHazard
 }
 
 // commonCandidate returns a serial or identity column that all tables have, or "".

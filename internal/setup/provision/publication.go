@@ -26,9 +26,10 @@ func (p *planner) publish(step *Step, t *table) bool {
 	switch {
 	case p.publication.NeedsIdentity && !t.HasIdentity:
 		p.needsOperator(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
-			"give it a primary key, or publish only inserts, and run -setup again", t, name), repair.PublishOnlyInserts(name))
+			"give it a primary key, or publish only inserts, and %s again", t, name, repair.RunSetup()), repair.PublishOnlyInserts(name))
 	case t.partitioned() && !p.publication.ViaRoot:
-		p.needsOperator(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and run -setup again", name, t),
+		p.needsOperator(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and %s again",
+			name, t, repair.RunSetup()),
 			repair.PublishViaRoot(name))
 	default:
 		var entries []string
@@ -44,7 +45,7 @@ func (p *planner) publish(step *Step, t *table) bool {
 
 func (p *planner) mayPublish(t *table) bool {
 	if t.Unlogged {
-		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and run -setup again", t), repair.SetLogged(t.SQL()))
+		p.needsOperator(fmt.Errorf("%s is unlogged, so it cannot be published; change that, and %s again", t, repair.RunSetup()), repair.SetLogged(t.SQL()))
 	}
 	return !t.Unlogged
 }
@@ -62,10 +63,11 @@ func (p *planner) checkSlotHasPublication() error {
 	}
 	return &repair.Problem{
 		Err: fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one. "+
-			"To take the slot over, set -publication.name to the one that it was read through; if it is another program's, set -slot.name. "+
-			"If the publication was dropped, stop the relay", p.Script.Name, p.Script.Publication),
+			"To take the slot over, set %s to the one that it was read through; if it is another program's, set %s. "+
+			"If the publication was dropped, stop the relay",
+			p.Script.Name, p.Script.Publication, repair.Option("publication.name"), repair.Option("slot.name")),
 		SQL:  []string{"SELECT pg_drop_replication_slot(" + replication.Literal(p.Script.Name) + ")"},
-		Then: "run -setup again, which says how to resend the events",
+		Then: repair.RunSetup() + " again, which says how to resend the events",
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
@@ -31,7 +32,7 @@ func (r *runner) awaitTurn(ctx context.Context) (*turn, error) {
 	}
 	if err := lockTurn(ctx, conn); err != nil {
 		pgsession.Close(conn) //nolint:errcheck // the first error is the cause
-		return nil, fmt.Errorf("wait for another -setup to finish: %w", err)
+		return nil, fmt.Errorf("wait for another %s to finish: %w", repair.SetupName(), err)
 	}
 	t := &turn{runner: r, conn: conn}
 	t.held, t.cancel = context.WithCancelCause(ctx)
