@@ -166,7 +166,8 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
-			"upgrade it, connect to PostgreSQL directly or use -mode polling. Remove any other rejected parameter from the connection string", err))
+			"upgrade it, connect to PostgreSQL directly or use %s. Remove any other rejected parameter from the connection string",
+			err, repair.Setting("mode", "polling")))
 	}
 	if err = fmt.Errorf("%w%s", err, hint); len(lines) > 0 {
 		err = repair.Command(err, lines...)
@@ -212,7 +213,7 @@ func connectHint(config *pgx.ConnConfig, err error) (hint string, lines []string
 	case "tls":
 		return tlsHint(config, err), nil
 	case "no_database":
-		return "; set the database name in -database.url or with -database.dbname", nil
+		return "; set the database name in " + repair.Option("database.url") + " or with " + repair.Option("database.dbname"), nil
 	}
 	return "", nil
 }
@@ -238,20 +239,24 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
 	switch {
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
-		return fmt.Sprintf("; create the role %q with outbox-relay -setup, or set another with -database.user or in -database.url", config.User), nil
+		return fmt.Sprintf("; create the role %q with %s, or set another with %s or in %s",
+			config.User, repair.SetupCommand(), repair.Option("database.user"), repair.Option("database.url")), nil
 	case strings.Contains(pg.Message, "client certificate"), strings.Contains(pg.Message, "certificate authentication failed"):
-		return fmt.Sprintf("; set -database.sslcert and -database.sslkey to a certificate for role %q, signed by a CA in the server's ssl_ca_file", config.User), nil
+		return fmt.Sprintf("; set %s and %s to a certificate for role %q, signed by a CA in the server's ssl_ca_file",
+			repair.Option("database.sslcert"), repair.Option("database.sslkey"), config.User), nil
 	case strings.Contains(pg.Message, "no encryption"), strings.Contains(pg.Message, "SSL off"):
-		return "; pg_hba.conf may require TLS: try -database.sslmode verify-full, or add this line to it", []string{line}
+		return "; pg_hba.conf may require TLS: try " + repair.Setting("database.sslmode", "verify-full") + ", or add this line to it", []string{line}
 	case sentIAMToken(err):
 		return iamHint(config), nil
 	case strings.Contains(pg.Message, "pg_hba.conf"):
 		return "; add this line to pg_hba.conf", []string{line}
 	}
 	if config.Password == "" {
-		return "; no password was given: set -database.password.file or PGPASSWORD, and check that pg_hba.conf has a line such as", []string{line}
+		return "; no password was given: set " + repair.Option("database.password.file") +
+			" or PGPASSWORD, and check that pg_hba.conf has a line such as", []string{line}
 	}
-	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (outbox-relay -setup creates it), and that pg_hba.conf has a line such as", []string{line}
+	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (" + repair.SetupCommand() +
+		" creates it), and that pg_hba.conf has a line such as", []string{line}
 }
 
 // sentIAMToken reports whether the password of a failed connection was an RDS IAM token.
@@ -275,15 +280,19 @@ func tlsHint(config *pgx.ConnConfig, err error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &hostname):
-		return fmt.Sprintf("; use a host name from the server's certificate (-database.hostname, now %q), or verify only the CA with -database.sslmode verify-ca", config.Host)
+		return fmt.Sprintf("; use a host name from the server's certificate (%s, now %q), or verify only the CA with %s",
+			repair.Option("database.hostname"), config.Host, repair.Setting("database.sslmode", "verify-ca"))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "; renew the server certificate or the CA certificate (-database.sslrootcert), or correct this machine's clock"
+		return "; renew the server certificate or the CA certificate (" + repair.Option("database.sslrootcert") +
+			"), or correct this machine's clock"
 	case errors.As(err, &unknown):
-		return "; set -database.sslrootcert to the CA certificate that signed the server's certificate"
+		return "; set " + repair.Option("database.sslrootcert") + " to the CA certificate that signed the server's certificate"
 	case refusedTLS(err):
-		return "; the server has ssl = off: turn it on, or allow a connection without TLS: -database.sslmode prefer or disable"
+		return "; the server has ssl = off: turn it on, or allow a connection without TLS: " +
+			repair.Setting("database.sslmode", "prefer") + " or disable"
 	case isAlert(err):
-		return "; the server rejected the client certificate: -database.sslcert and -database.sslkey must be signed by a CA in its ssl_ca_file"
+		return "; the server rejected the client certificate: " + repair.Option("database.sslcert") + " and " +
+			repair.Option("database.sslkey") + " must be signed by a CA in its ssl_ca_file"
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 )
 
@@ -28,7 +29,7 @@ func (c *Config) validateShard() error {
 	s := c.Shard
 	switch {
 	case s.Count <= 1 && s.Index > 0:
-		return errors.New("shard.index: it requires -shard.count")
+		return errors.New("shard.index: it requires " + repair.Option("shard.count"))
 	case s.Count <= 1:
 		return nil
 	case s.Index < 0 || s.Index >= s.Count:

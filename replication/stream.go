@@ -30,6 +30,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 )
 
@@ -301,8 +302,9 @@ func waitsForStandby(message string) bool {
 
 // overHole is the way out for rows that the slot can never bring.
 func overHole(slot string) string {
-	return fmt.Sprintf("If -publication.name was changed, restore the previous value, and nothing is lost. "+
-		"Otherwise, drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nUnless slot recovery is on, then resend the table's rows by starting once with:\n\t-snapshot.mode when_needed", Literal(slot))
+	return fmt.Sprintf("If %s was changed, restore the previous value, and nothing is lost. "+
+		"Otherwise, drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\nUnless slot recovery is on, then resend the table's rows by starting once with:\n\t%s",
+		repair.Option("publication.name"), Literal(slot), repair.With("snapshot.mode", "when_needed"))
 }
 
 // tick sends a status if the position moved, watches over the server, and lets the

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
@@ -142,7 +143,8 @@ func (s *Source) Unhealthy() error {
 			return fmt.Errorf("%s is not polled, because its sequence is locked by a transaction or is not readable", o)
 		}
 		if o.vanished.ongoing() {
-			return fmt.Errorf("events in %s are deleted before they can be polled; leave deleting to outbox-pruner, or use -mode replication", o)
+			return fmt.Errorf("events in %s are deleted before they can be polled; leave deleting to outbox-pruner, or use %s",
+				o, repair.Setting("mode", "replication"))
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -116,7 +117,7 @@ func (j *judge) moreSenders() error {
 func (j *judge) slot() {
 	name, s := j.cfg.Slot, j.Slot
 	if j.unfinishedSnapshot() && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
-		j.note("slot", true, &replication.Remedy{Start: "-snapshot.mode initial", Err: replication.Configuration.Problem("snapshot_unfinished",
+		j.note("slot", true, &replication.Remedy{Start: repair.With("snapshot.mode", "initial").String(), Err: replication.Configuration.Problem("snapshot_unfinished",
 			"the snapshot for replication slot %q was not finished. To abandon it and skip its remaining rows, run:\n%sOtherwise it must be repeated", name, j.abandonSnapshotSQL())})
 	}
 	switch {
@@ -141,7 +142,8 @@ func (j *judge) slot() {
 func (j *judge) fitsSlot() error {
 	err := j.Slot.Fits(j.cfg.Slot, j.Database)
 	if err == nil && j.Slot.TwoPhase {
-		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with -slot.name", j.cfg.Slot)
+		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with %s",
+			j.cfg.Slot, repair.Option("slot.name"))
 	}
 	return err
 }
@@ -188,8 +190,9 @@ func (j *judge) mayMakeSlot() error {
 	first := j.record.Limit == 0 && (j.record.FirstStart || j.Publication == nil && !j.restored ||
 		j.Publication != nil && j.Publication.Comment == commentNoSlot)
 	if j.Marker == nil && j.cfg.Snapshot != WhenNeeded && (j.memory.HadSlot || !first && !j.cfg.CreateSlot) {
-		return j.sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add -slot.create. "+
-			"Otherwise the slot was dropped, or lost in a failover or restore, and events may be missing in Kafka", j.cfg.Slot)
+		return j.sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add %s. "+
+			"Otherwise the slot was dropped, or lost in a failover or restore, and events may be missing in Kafka",
+			j.cfg.Slot, repair.Setting("slot.create", "true"))
 	}
 	need := 1
 	if j.cfg.Snapshot.wanted() {

@@ -38,20 +38,22 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 	}
 	text += ". A snapshot resends the rows of the outbox table"
 
-	options, created := "-snapshot.mode when_needed", j.creationColumn()
+	var options repair.Options
 	if j.cfg.Recover { // it has no checkpoint yet, and conflicts with when_needed
-		options = "-slot.recover=false " + options
+		options = options.With("slot.recover", "false")
 	}
+	options = options.With("snapshot.mode", "when_needed")
+	created := j.creationColumn()
 	switch {
 	case j.cfg.Selection.OrderBy != "" || j.numbered:
 	case created != "":
-		options += " -snapshot.order.by " + created
+		options = options.With("snapshot.order.by", created)
 	default:
-		text += ", out of order unless you add -snapshot.order.by"
+		text += ", out of order unless you add " + repair.Option("snapshot.order.by")
 	}
 	if created != "" {
-		text += fmt.Sprintf(`. To limit duplicates, add -snapshot.where "%[1]s >= 'TIME' OR %[1]s IS NULL", `+
-			"where TIME precedes the last delivered event by more than your longest transaction", created)
+		text += fmt.Sprintf(`. To limit duplicates, add %[2]s "%[1]s >= 'TIME' OR %[1]s IS NULL", `+
+			"where TIME precedes the last delivered event by more than your longest transaction", created, repair.Option("snapshot.where"))
 	}
 	var grants []string
 	if denied, found := errors.AsType[*repair.Problem](j.readable()); found {
@@ -60,7 +62,7 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 	return &replication.Remedy{
 		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner", text),
 		SQL:   grants,
-		Start: options,
+		Start: options.String(),
 		Then:  "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted",
 	}
 }

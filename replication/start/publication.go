@@ -70,7 +70,7 @@ func (j *judge) mayPublish() error {
 	}
 	switch {
 	case j.cfg.Autocreate == Disabled:
-		return problem("no_publication", " and -publication.autocreate.mode is disabled")
+		return problem("no_publication", " and "+repair.Option("publication.autocreate.mode")+" is disabled")
 	case j.Standby:
 		return problem("no_publication", " and must be created on the primary")
 	case j.Role.Super:

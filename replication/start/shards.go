@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -168,9 +169,10 @@ func (j *judge) checkShards() {
 		err := replication.Configuration.Problem("shards_incomplete",
 			"%d of %d shards have no publication, so their new events are not relayed", len(missing), j.cfg.Shard.Count)
 		j.note("shards", j.Publication == nil || j.Slot == nil, &replication.Remedy{
-			Err:  err,
-			SQL:  missing,
-			Then: "drop the slots of those shards, which cannot be read across the gap, and start their relays once with -snapshot.mode when_needed",
+			Err: err,
+			SQL: missing,
+			Then: "drop the slots of those shards, which cannot be read across the gap, and start their relays once with " +
+				repair.Setting("snapshot.mode", "when_needed"),
 		})
 	}
 	for _, member := range j.cfg.otherShards() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -22,15 +23,17 @@ func (j *judge) checkShardCount() {
 	case !j.cfg.sharded() && j.readsSingleShard():
 		j.note("shards", true, replication.Human.Problem("shards_other",
 			"slot %q or publication %q belongs to one shard and cannot deliver the events of the others. "+
-				"Set -slot.name %s -publication.name %s, with -shard.count and -shard.index to stay sharded, or without them to print the migration to one slot",
-			j.cfg.Slot, j.cfg.Publication, shard.Base(j.cfg.Slot), shard.Base(j.cfg.Publication)))
+				"Set %s, with %s and %s to stay sharded, or without them to print the migration to one slot",
+			j.cfg.Slot, j.cfg.Publication, repair.With("slot.name", shard.Base(j.cfg.Slot)).With("publication.name", shard.Base(j.cfg.Publication)),
+			repair.Option("shard.count"), repair.Option("shard.index")))
 	case len(others) == 0:
 	case !j.cfg.sharded():
 		j.note("shards", true, j.nextMigrationStep(others))
 	case j.Slot == nil:
 		j.note("shards", true, replication.Human.Problem("shards_other",
-			"cannot create replication slot %q: the outbox was relayed with another -shard.count, and %s may hold undelivered events. "+
-				"Restore the previous -shard.count, or change it as docs/sharding.md describes", j.cfg.Slot, strings.Join(others, ", ")))
+			"cannot create replication slot %q: the outbox was relayed with another %s, and %s may hold undelivered events. "+
+				"Restore the previous %s, or change it as docs/sharding.md describes",
+			j.cfg.Slot, repair.Option("shard.count"), strings.Join(others, ", "), repair.Option("shard.count")))
 	}
 }
 
@@ -62,8 +65,8 @@ func (j *judge) readsSingleShard() bool {
 func (j *judge) nextMigrationStep(shardSlots []string) error {
 	step := func(number int, instruction string) error {
 		return replication.Human.Problem("shards_other",
-			"cannot start unsharded: the shard slots %s exist. Restore -shard.count and -shard.index, or migrate to one slot (docs/sharding.md). Step %d of 3: %s",
-			strings.Join(shardSlots, ", "), number, instruction)
+			"cannot start unsharded: the shard slots %s exist. Restore %s and %s, or migrate to one slot (docs/sharding.md). Step %d of 3: %s",
+			strings.Join(shardSlots, ", "), repair.Option("shard.count"), repair.Option("shard.index"), number, instruction)
 	}
 	if j.Slot != nil && j.fitsSlot() != nil {
 		return j.fitsSlot()

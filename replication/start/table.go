@@ -218,7 +218,8 @@ func (j *judge) tables() {
 }
 
 func (j *judge) noTable() error {
-	missing := fmt.Sprintf("no table of database %q matches %s; set -table.include.list to your table, or create one", j.Database, j.cfg.Tables)
+	missing := fmt.Sprintf("no table of database %q matches %s; set %s to your table, or create one",
+		j.Database, j.cfg.Tables, repair.Option("table.include.list"))
 	if j.cfg.sharded() { // which -setup does not support
 		return replication.Configuration.Problem("no_table", "%s with the SQL from outbox-relay -print-ddl", missing)
 	}
