@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -130,11 +131,11 @@ func compile(o Options) (*settings, error) {
 		{"table.field.event.payload", o.EventPayload}, {"route.by.field", o.RouteByField},
 	} {
 		if name.value == "" {
-			errs = append(errs, fmt.Errorf("-%s: a column name is required", name.option))
+			errs = append(errs, fmt.Errorf("%s: a column name is required", repair.Option(name.option)))
 		}
 	}
 	var err error
-	s.topics, err = newTopics("-route.topic.", o.RouteTopicRegex, o.RouteTopicReplacement)
+	s.topics, err = newTopics(repair.Option("route.topic."), o.RouteTopicRegex, o.RouteTopicReplacement)
 	errs = append(errs, err)
 	s.additional, err = parsePlacement(o.AdditionalPlacement)
 	errs = append(errs, err)
@@ -221,7 +222,7 @@ func choose(option, value string) (string, error) {
 			return a, nil
 		}
 	}
-	return "", fmt.Errorf("-%s: %q is not one of %s", option, value, strings.Join(allowed, ", "))
+	return "", fmt.Errorf("%s: %q is not one of %s", repair.Option(option), value, strings.Join(allowed, ", "))
 }
 
 // place is where an additional column goes.
@@ -261,7 +262,7 @@ func parsePlacement(list string) ([]placement, error) {
 			inUse[p.alias] = true
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("-%s: %q: %w", option, element, err))
+			errs = append(errs, fmt.Errorf("%s: %q: %w", repair.Option(option), element, err))
 		}
 		out = append(out, p)
 	}

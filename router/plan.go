@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -117,7 +118,7 @@ func option(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("-%s: %w", name, err)
+	return fmt.Errorf("%s: %w", repair.Option(name), err)
 }
 
 // bindRoute prepares the column that chooses the topic. It must be a string in
@@ -230,8 +231,8 @@ func (p *Plan) bindStamp(r *Router) error {
 	units := map[string]int64{schema.NameTimestamp: 1, schema.NameMicroTimestamp: 1000, schema.NameNanoTimestamp: 1_000_000}
 	p.stamp = &stampField{f, units[f.codec.Schema.Name]}
 	if p.stamp.perMilli == 0 {
-		return fmt.Errorf("-table.field.event.timestamp: column %q is of type %s; the event's time must be a timestamp without time zone (time.precision.mode adaptive, microseconds or nanoseconds)",
-			name, f.codec.Column.TypeText())
+		return fmt.Errorf("%s: column %q is of type %s; the event's time must be a timestamp without time zone (time.precision.mode adaptive, microseconds or nanoseconds)",
+			repair.Option("table.field.event.timestamp"), name, f.codec.Column.TypeText())
 	}
 	return nil
 }

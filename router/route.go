@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -220,7 +221,8 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 	return nil
 }
 
-const expansionTooLarge = "the expanded JSON is too large for -max.request.size (each object of an array gets the fields of all the others)"
+var expansionTooLarge = "the expanded JSON is too large for " + repair.Option("max.request.size") +
+	" (each object of an array gets the fields of all the others)"
 
 // expand infers a schema for a JSON payload. If there is none, the text is sent
 // as it is, and the record says so.

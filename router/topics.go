@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/javaregex"
 )
@@ -91,7 +92,7 @@ func (t *Targets) Fits(name string) bool {
 // Targets looks at route.topic.regex and route.topic.replacement. The error is
 // that of Validate.
 func (o *Options) Targets() (Targets, error) {
-	t, err := newTopics("-route.topic.", o.RouteTopicRegex, o.RouteTopicReplacement)
+	t, err := newTopics(repair.Option("route.topic."), o.RouteTopicRegex, o.RouteTopicReplacement)
 	if err != nil {
 		return Targets{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/javaregex"
 )
@@ -31,7 +32,7 @@ func (t *Transforms) Apply(rec *Record) error {
 	}
 	for _, one := range t.chain {
 		if err := one(rec); err != nil {
-			return fmt.Errorf("-%s: %w", TransformsOption, err)
+			return fmt.Errorf("%s: %w", repair.Option(TransformsOption), err)
 		}
 	}
 	return nil
@@ -57,12 +58,12 @@ func ParseTransforms(header schema.Converter, texts ...string) (*Transforms, err
 			continue
 		}
 		if err := json.Unmarshal([]byte(text), &list); err != nil {
-			return nil, fmt.Errorf(`-%s: write a list as [{"type": "DropHeaders", "headers": "a,b"}]: %w`, TransformsOption, err)
+			return nil, fmt.Errorf(`%s: write a list as [{"type": "DropHeaders", "headers": "a,b"}]: %w`, repair.Option(TransformsOption), err)
 		}
 		for _, args := range list {
 			one, err := newTransform(args, header)
 			if err != nil {
-				return nil, fmt.Errorf("-%s: %s: %w", TransformsOption, args["type"], err)
+				return nil, fmt.Errorf("%s: %s: %w", repair.Option(TransformsOption), args["type"], err)
 			}
 			t.chain = append(t.chain, one)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // refuseRecord notes a record that can never be accepted: it goes to the dead-letter
@@ -155,7 +156,8 @@ func (s *session) wayOut(topic, reason string) string {
 	server := s.cfg.BootstrapServers[0]
 	switch reason {
 	case ReasonNoTopic:
-		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s --create --topic %s; or start with -topic.creation.enable", server, topic)
+		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s --create --topic %s; or start with %s",
+			server, topic, repair.Setting("topic.creation.enable", "true"))
 	case codeName(sarama.ErrMessageSizeTooLarge), codeName(sarama.ErrMessageSetSizeTooLarge):
 		return fmt.Sprintf("raise the topic's limit: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config max.message.bytes=N", server, topic)
 	case codeName(sarama.ErrTopicAuthorizationFailed):

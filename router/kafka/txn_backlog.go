@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/router"
 )
@@ -100,7 +101,8 @@ func (b *backlog) skip(delivered []*Message) {
 
 func (b *backlog) logSkipped() {
 	if b.unlogged > 0 {
-		b.producer.log.Info().Int("events", b.unlogged).Str("hint", "to send events again on purpose, use -resend or a new -transactional.id").
+		b.producer.log.Info().Int("events", b.unlogged).Str("hint", "to send events again on purpose, use -resend or a new "+
+			repair.Option("transactional.id")).
 			Msg("skipped replayed events that are already committed in Kafka")
 		b.unlogged = 0
 	}

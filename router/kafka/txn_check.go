@@ -16,10 +16,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
-const (
-	atLeastOnceIntro  = "\nTo deliver at least once instead, start with an empty value"
-	atLeastOnceOption = "-transactional.id="
-)
+const atLeastOnceIntro = "\nTo deliver at least once instead, start with an empty value"
+
+var atLeastOnce = repair.With("transactional.id", "")
 
 var errNoTransactions = errors.New("does not support transactions (it lists no AddPartitionsToTxn or EndTxn, like the Standard tier of Azure Event Hubs)")
 
@@ -40,7 +39,7 @@ type transactionAccess struct {
 func (c *conn) inspectTransactions(cfg *Config, txn Transactions) (*transactionAccess, error) {
 	if !c.versions.hasTransactions() {
 		return nil, &ConfigError{Option: "transactional.id", Err: repair.Command(
-			fmt.Errorf("broker %s %w.%s", c.addr, errNoTransactions, atLeastOnceIntro), atLeastOnceOption)}
+			fmt.Errorf("broker %s %w.%s", c.addr, errNoTransactions, atLeastOnceIntro), atLeastOnce.String())}
 	}
 	name := txn.ReceiptsTopic()
 	req := sarama.NewMetadataRequest(protocol, []string{name})
@@ -99,7 +98,7 @@ func (a *transactionAccess) missingACLs() error {
 		commands = actions
 	}
 	cause := fmt.Errorf("the Kafka principal lacks ACLs that exactly-once delivery requires: %s. "+
-		"To deliver at least once instead, start with %s. Otherwise, grant them", strings.Join(missing, "; "), atLeastOnceOption+`""`)
+		"To deliver at least once instead, start with %s. Otherwise, grant them", strings.Join(missing, "; "), repair.Option("transactional.id")+`=""`)
 	return &ConfigError{Option: "transactional.id", Err: repair.Command(cause, commands...)}
 }
 

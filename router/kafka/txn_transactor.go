@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // commitInterval is the least time between the starts of two transactions. A transaction that
@@ -212,7 +214,8 @@ func (t *transactor) rejected(request string, code sarama.KError) {
 	switch {
 	case t.opened() && time.Since(t.openedAt) >= t.cfg.timeout():
 		cause = fmt.Errorf("it exceeded transaction.timeout.ms (%s), and %w; if this recurs while Kafka is healthy, "+
-			"raise -transaction.timeout.ms or lower -max.queue.size.in.bytes", t.cfg.timeout(), cause)
+			"raise %s or lower %s",
+			t.cfg.timeout(), cause, repair.Option("transaction.timeout.ms"), repair.Option("max.queue.size.in.bytes"))
 	case code == sarama.ErrProducerFenced || code == sarama.ErrInvalidProducerEpoch:
 		s.counters.fenced.Add(1)
 		cause = fmt.Errorf("%w with transactional.id %q: %w; unless a standby has taken over, give each deployment its own id", ErrFenced, t.cfg.ID, cause)

@@ -1,5 +1,7 @@
 package kafka
 
+import "github.com/outbox-relay/outbox-relay/internal/base/repair"
+
 // The keys of the APIs that reveal what a broker supports.
 const (
 	createTopicsKey  = 19
@@ -31,7 +33,7 @@ func (v apiVersions) transactionRisk(compression string) string {
 			"and block read_committed consumers; with Apache Kafka, use 3.6.1 or later"
 	case v[produceKey] < produceOfKafka37 && compression != "none":
 		return "the broker has the API versions of Kafka 3.6; 3.6.0 can reject valid compressed records in a transaction, " +
-			"so use 3.6.1 or later, or -compression.type=none"
+			"so use 3.6.1 or later, or " + repair.Option("compression.type") + "=none"
 	}
 	return ""
 }
