@@ -3,8 +3,8 @@ package outboxrelay
 import (
 	"errors"
 
+	_ "github.com/outbox-relay/outbox-relay/internal/base/repair/librarywording" // messages name options, not flags
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // These errors correspond to the binary's exit codes. Test for them with [errors.Is].
@@ -32,9 +32,8 @@ type classifiedError struct {
 func (e *classifiedError) Unwrap() error        { return e.error }
 func (e *classifiedError) Is(target error) bool { return target == e.class }
 
-// classify gives an error its class and the library's wording.
+// classify gives an error its class.
 func classify(err error) error {
-	err = settings.Reworded(err)
 	if class := errorsByExitCode[daemon.Code(err)]; class != nil {
 		return &classifiedError{error: err, class: class}
 	}

@@ -109,7 +109,7 @@ func (r *Relay) Run(ctx context.Context) error { return classify(r.service.Run(c
 // Ready returns nil while new events would reach Kafka through this relay, and otherwise the
 // reasons. It does not block. A standby is not ready, so do not make the readiness of a
 // replicated service depend on it.
-func (r *Relay) Ready() error { return settings.Reworded(r.service.Ready()) }
+func (r *Relay) Ready() error { return r.service.Ready() }
 
 // Handler serves the status page at /, and /status, /status/events, /metrics, /livez, /readyz and
 // /availablez. It has no authentication. Use [http.StripPrefix] to serve it under a prefix.

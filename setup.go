@@ -40,9 +40,9 @@ func (l setupLog) Changed(change provision.Change) {
 }
 
 func (l setupLog) Warning(text string) {
-	l.log.Warn().Str("warning", settings.LibraryWording(text)).Msg("setup has a warning")
+	l.log.Warn().Str("warning", text).Msg("setup has a warning")
 }
 
 func (l setupLog) Note(text string) {
-	l.log.Info().Str("note", settings.LibraryWording(text)).Msg("setup has a note")
+	l.log.Info().Str("note", text).Msg("setup has a note")
 }

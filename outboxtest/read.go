@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	_ "github.com/outbox-relay/outbox-relay/internal/base/repair/librarywording" // messages name options, not flags
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"

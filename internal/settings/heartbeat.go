@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/heartbeat"
@@ -58,7 +59,8 @@ func (s *Settings) checkHeartbeat(set *options.Set) error {
 	if h.service.Interval > 0 && h.sendRecords {
 		var err error
 		if h.service.Record, err = s.newHeartbeatRecord(); err != nil {
-			reject("heartbeat.interval.ms", fmt.Errorf("%w; fix that, or set -heartbeat.records.enable=false", err))
+			reject("heartbeat.interval.ms", fmt.Errorf("%w; fix that, or set %s",
+				err, repair.Setting("heartbeat.records.enable", "false")))
 		}
 	}
 	return errors.Join(errs...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -60,7 +61,8 @@ func (s *Settings) checkErrors() error {
 	d.Connector = s.Relay.Replication.Slot
 	switch {
 	case e.DeadLetters && d.Topic == "":
-		return errors.New("errors.tolerance: all needs errors.deadletterqueue.topic.name, or undeliverable events would be lost; set it, or skip a single event with -skip.id")
+		return errors.New("errors.tolerance: all needs errors.deadletterqueue.topic.name, or undeliverable events would be lost; set it, or skip a single event with " +
+			repair.Option("skip.id"))
 	case !e.DeadLetters && d.Topic != "":
 		return errors.New("errors.deadletterqueue.topic.name: has no effect unless errors.tolerance is all; set errors.tolerance=all or remove the topic")
 	case d.Topic != "" && targets.Has(d.Topic):

@@ -57,7 +57,7 @@ func ForRouting(values map[string]string) (*Settings, error) {
 	s.routingOnly = true
 	withBrokers := map[string]string{"bootstrap.servers": "unused.invalid:9092"}
 	maps.Copy(withBrokers, values)
-	return s, Reworded(libraryMistakes(s.parseValues(withBrokers)))
+	return s, libraryMistakes(s.parseValues(withBrokers))
 }
 
 // ForSetup is ForLibrary for SetUp, which needs no brokers. An empty adminURL leaves setup.url as it is.

@@ -97,22 +97,3 @@ func TestLibraryOptionsAreASharedFile(t *testing.T) {
 		t.Errorf("a consumer's pruner has the outboxes %v: %v", consumer.Prune.Tables, err)
 	}
 }
-
-func TestLibraryWording(t *testing.T) {
-	t.Parallel()
-	for binary, want := range map[string]string{
-		"run outbox-relay with the same options and -setup": "call outboxrelay.Setup with the same Config",
-		"run outbox-relay with the same options and -setup -slot.recover -table.field.position p": "call outboxrelay.Setup with the same Config, " +
-			"adding slot.recover=true and table.field.position=p",
-		"set -state.table, run outbox-relay with -setup, or run:\nSELECT 1 -1": "set state.table, call outboxrelay.Setup, or run:\nSELECT 1 -1",
-		"(outbox-relay -setup creates it)":                                     "(outboxrelay.Setup creates it)",
-		"give -setup.url an administrator, and run -setup again":               "give adminURL an administrator, and call outboxrelay.Setup again",
-		"set -setup.application.role":                                          "set setup.application.role",
-		"add -slot.create. Or run outbox-relay with -mode polling -resend x":   "add slot.create. Or run outbox-relay with -mode polling -resend x",
-		"check them with -verify, or raise -lock.timeout":                      "check them with -verify, or raise lock.timeout",
-	} {
-		if got := LibraryWording(binary); got != want {
-			t.Errorf("%q became %q, want %q", binary, got, want)
-		}
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -180,7 +181,7 @@ func (s *Settings) Targets() router.Targets {
 func (s *Settings) serverWarnings() []string {
 	if s.imported.server && s.Set.Source("debezium.compatibility").Kind == options.Default && partitionPlacement.MatchString(s.Router.AdditionalPlacement) {
 		return []string{"the partition column is ignored, as in Debezium Server before 3.7; " +
-			"set -debezium.compatibility to 3.7 to use it, or to 3.6 to confirm this"}
+			"set " + repair.Option("debezium.compatibility") + " to 3.7 to use it, or to 3.6 to confirm this"}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -20,7 +21,7 @@ func (s *Settings) checkRecovery() error {
 	}
 	if s.Relay.Replication.Messages.Enabled() {
 		return errors.New("slot.recover: logical decoding messages exist only in the WAL and cannot be recovered from a table; " +
-			"remove -slot.recover, or relay the messages through a separate slot")
+			"remove " + repair.Option("slot.recover") + ", or relay the messages through a separate slot")
 	}
 	if mode := s.Relay.Replication.Snapshot; mode == start.WhenNeeded {
 		return fmt.Errorf("slot.recover: conflicts with snapshot.mode %s, which replaces a lost slot by resending the whole table; remove one of the two options", mode)
@@ -33,15 +34,15 @@ func (s *Settings) resolveRecovery(given bool) error {
 	r := &s.Relay
 	switch {
 	case given:
-		r.RecoverOffBy = "-slot.recover=false"
+		r.RecoverOffBy = repair.Setting("slot.recover", "false")
 	case r.Replication.Messages.Enabled():
-		r.RecoverOffBy = "-message.prefix.*"
+		r.RecoverOffBy = repair.Option("message.prefix.*")
 	case r.Replication.Snapshot == start.WhenNeeded:
-		r.RecoverOffBy = "-snapshot.mode when_needed"
+		r.RecoverOffBy = repair.Setting("snapshot.mode", "when_needed")
 	case r.Replication.Shard.Count > 1:
-		r.RecoverOffBy = "-shard.count"
+		r.RecoverOffBy = repair.Option("shard.count")
 	case r.DropSlotOnStop:
-		r.RecoverOffBy = "-slot.drop.on.stop"
+		r.RecoverOffBy = repair.Option("slot.drop.on.stop")
 	}
 	r.RecoverIfSetUp = r.RecoverOffBy == ""
 	return nil

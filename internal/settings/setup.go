@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
@@ -168,13 +169,14 @@ func (s *Settings) Administrator() (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+	option := repair.Either("setup.url", repair.SetupURL())
 	admin, err := (&postgres.Database{URL: url, SSLMode: s.Database.SSLMode, SSLRootCert: s.Database.SSLRootCert}).Connect()
 	if err != nil {
-		return nil, errors.New(strings.ReplaceAll(err.Error(), "database.url", "setup.url"))
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "database.url", option))
 	}
 	if admin.Database = cmp.Or(admin.Database, relay.Database); relay.Database != "" && admin.Database != relay.Database {
-		return nil, fmt.Errorf("setup.url: names database %q, but the relay uses %q; if that is a pooler's alias, add -database.dbname with the real name",
-			admin.Database, relay.Database)
+		return nil, fmt.Errorf("%s: names database %q, but the relay uses %q; if that is a pooler's alias, add %s with the real name",
+			option, admin.Database, relay.Database, repair.Option("database.dbname"))
 	}
 	return admin, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
@@ -24,7 +25,8 @@ func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (change
 		return false, daemon.Configuration(err)
 	}
 	if s.Setup.URL != nil && s.Database.URL == "" && s.Database.User == "" {
-		return false, daemon.Configuration(errors.New("-setup needs the relay's role; set -database.url or -database.user"))
+		return false, daemon.Configuration(errors.New(repair.SetupName() + " needs the relay's role; set " +
+			repair.Option("database.url") + " or " + repair.Option("database.user")))
 	}
 	if config.Relay, config.Pruner, err = s.Logins(); err != nil {
 		return false, daemon.Configuration(err)
@@ -52,7 +54,7 @@ func setupApplication() string { return postgres.ApplicationName(Program + " -se
 
 // setupLoginError replaces the relay's advice for a rejected role or password, which is to run the setup.
 func (s *Settings) setupLoginError(role string, err error) error {
-	const option = "OUTBOX_RELAY_SETUP_URL (or -setup.url)"
+	option := repair.Either("OUTBOX_RELAY_SETUP_URL (or -setup.url)", repair.SetupURL())
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case !rejected || rejection.Code != invalidPassword && !strings.Contains(rejection.Message, "does not exist"):

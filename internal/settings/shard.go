@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -30,7 +31,8 @@ func (s *Settings) applyShard(set *options.Set) error {
 	}
 	switch {
 	case s.Relay.Mode == polling.Polls || s.Relay.Recover:
-		return errors.New("shard.count: -mode polling and -slot.recover do not support shards; migrate to one slot first (docs/sharding.md)")
+		return errors.New("shard.count: " + repair.Setting("mode", "polling") + " and " + repair.Option("slot.recover") +
+			" do not support shards; migrate to one slot first (docs/sharding.md)")
 	case s.Relay.DropSlotOnStop:
 		return errors.New("slot.drop.on.stop: it is not supported with shard.count, because all shards need their slots; remove it")
 	case config.PublishUpdates:

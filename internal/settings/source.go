@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
@@ -92,7 +93,8 @@ func (s *Settings) checkPolling() error {
 		return nil
 	}
 	if s.Relay.Replication.Messages.Enabled() {
-		return errors.New("mode: polling cannot relay pg_logical_emit_message messages, which exist only in the WAL; use -mode replication or remove the message.prefix.* options")
+		return errors.New("mode: polling cannot relay pg_logical_emit_message messages, which exist only in the WAL; use " +
+			repair.Setting("mode", "replication") + " or remove the message.prefix.* options")
 	}
 	// when_needed is the repair for a slot that is lost before the switch to polling.
 	if mode := s.Relay.Replication.Snapshot; mode == start.InitialOnly || mode == start.Always {
@@ -103,7 +105,8 @@ func (s *Settings) checkPolling() error {
 
 func (s *Settings) checkDropSlot() error {
 	if s.Relay.DropSlotOnStop && (s.Relay.Mode == polling.Polls || s.Relay.Recover) {
-		return errors.New("slot.drop.on.stop: it cannot be combined with -mode polling or -slot.recover; remove it")
+		return errors.New("slot.drop.on.stop: it cannot be combined with " + repair.Setting("mode", "polling") + " or " +
+			repair.Option("slot.recover") + "; remove it")
 	}
 	return nil
 }

@@ -12,9 +12,8 @@ import (
 // and errors, the log and the status page agree without any of them looking inside a finished message.
 var library bool
 
-// UseLibraryWording makes all messages of the process address the author of an application. The packages that
-// applications import call it from init, and no binary imports them. Package-level variables are initialized
-// before that, so they must not hold the result of a function in this file.
+// UseLibraryWording makes all messages of the process address the author of an application.
+// Only package librarywording calls it, while the program is initialized.
 func UseLibraryWording() { library = true }
 
 // Either returns the first text in a binary, and the second in an application.

@@ -1,0 +1,95 @@
+package outboxrelay_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"strings"
+	"testing"
+
+	outboxrelay "github.com/outbox-relay/outbox-relay"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/test/harness/embedded"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+func TestErrorsKeepTheNameOfABlockingApplication(t *testing.T) {
+	t.Parallel()
+	const application = "outbox-relay -setup@host1"
+	s := newShop(t, pgtest.NewDB(t), "mode", "polling")
+	s.config.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	holder := s.db.Connect(t)
+	if _, err := holder.Exec(t.Context(), "SET application_name = '"+application+"'; BEGIN; SELECT FROM outbox"); err != nil {
+		t.Fatal(err)
+	}
+	// The setup needs an exclusive lock to add the position column. On a busy machine, it may give up before it has found the holder.
+	var err error
+	wait.Until(t, embedded.Timeout, "the setup names a backend", func(context.Context) error {
+		if err = outboxrelay.Setup(t.Context(), s.config, ""); err != nil && !strings.Contains(err.Error(), "blocked by backend") {
+			return err
+		}
+		return nil
+	})
+	for _, want := range []string{fmt.Sprintf("(application %q", application), "call outboxrelay.Setup again"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestErrorsKeepARejectedValue(t *testing.T) {
+	t.Parallel()
+	const value = "initial -slot.name x"
+	_, err := outboxrelay.New(offline(map[string]string{"snapshot.mode": value}))
+	if err == nil || !strings.Contains(err.Error(), value) || !strings.Contains(err.Error(), "- snapshot.mode: ") {
+		t.Errorf("got %v, want the option without a dash, and the value %q", err, value)
+	}
+}
+
+func TestPackageLevelMessagesUseLibraryWording(t *testing.T) {
+	t.Parallel()
+	if text := polling.ErrNoCheckpoint.Error(); !strings.HasSuffix(text, " slot.recover=true") {
+		t.Errorf("the wording was chosen after this message was composed: %s", text)
+	}
+}
+
+func TestAdviceForAnUnsendableEventCanBePastedIntoOptions(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, pgtest.NewDB(t))
+	logged := make(chan string, 1)
+	s.config.Logger = slog.New(slog.NewJSONHandler(onLog(func(line string) {
+		var fields struct{ Error string }
+		if json.Unmarshal([]byte(line), &fields) == nil && strings.Contains(fields.Error, "To skip this event") {
+			select {
+			case logged <- fields.Error:
+			default:
+			}
+		}
+	}), nil))
+	relay := embedded.Start(t, s.config).AwaitReady(t)
+	s.db.Exec(t, `INSERT INTO outbox VALUES (gen_random_uuid(), 'Order', 'large', 'Placed', to_jsonb(repeat('x', 2000000)))`)
+	err := relay.Wait(t)
+	requireClass(t, err, outboxrelay.ErrIntervention)
+	select {
+	case text := <-logged:
+		if !strings.Contains(err.Error(), text) {
+			t.Errorf("the log says\n%s\nbut Run returned\n%v", text, err)
+		}
+	default:
+		t.Error("the advice was not logged")
+	}
+
+	_, advice, _ := strings.Cut(err.Error(), "restart once with:\n\t")
+	entries, _, _ := strings.Cut(advice, "\n")
+	var skip map[string]string // for strings, JSON has the syntax of a Go map
+	if err := json.Unmarshal([]byte("{"+entries+"}"), &skip); err != nil || len(skip) != 2 {
+		t.Fatalf("%q is not two entries of Config.Options: %v", entries, err)
+	}
+	maps.Copy(s.config.Options, skip)
+	s.write(t, "next")
+	embedded.Start(t, s.config)
+	s.requireKeys(t, "next")
+}
