@@ -158,7 +158,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	hint, lines := connectHint(config, err)
 	database := cmp.Or(config.Database, config.User)
 	err = fmt.Errorf("connect to PostgreSQL as %s, database %s: %w", config.User, database, attempts{err})
-	if Reason(err) == "privilege" {
+	if Reason(err) == repair.ReasonPrivilege {
 		return deniedLogin(config, err)
 	}
 	if lacksLogin(err) {
@@ -172,7 +172,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	if err = fmt.Errorf("%w%s", err, hint); len(lines) > 0 {
 		err = repair.Command(err, lines...)
 	}
-	if Reason(err) == "undefined_object" { // a parameter that the server does not know
+	if Reason(err) == repair.ReasonUndefinedObject { // a parameter that the server does not know
 		return configuration("connection_string", fmt.Errorf("%w; remove that parameter from the connection string", err))
 	}
 	return err
@@ -208,11 +208,11 @@ func CloseSQL(conn *pgx.Conn) error { return pgsession.Close(conn) }
 // the options' names. The hint may introduce lines for pg_hba.conf.
 func connectHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	switch Reason(err) {
-	case "auth":
+	case repair.ReasonAuth:
 		return authHint(config, err)
-	case "tls":
+	case repair.ReasonTLS:
 		return tlsHint(config, err), nil
-	case "no_database":
+	case repair.ReasonNoDatabase:
 		return "; set the database name in " + repair.Option("database.url") + " or with " + repair.Option("database.dbname"), nil
 	}
 	return "", nil

@@ -69,25 +69,25 @@ var verdicts = map[string]verdict{
 	"57P02": {Transient, "crash_shutdown"},
 	"57P03": {Transient, "cannot_connect_now"},
 	"57014": {Transient, "canceled"},
-	"53300": {Transient, "too_many_connections"},
-	"55006": {Transient, "slot_active"},
+	"53300": {Transient, repair.ReasonTooManyConnections},
+	"55006": {Transient, repair.ReasonSlotActive},
 	"08":    {Transient, "connection"},
 	"53":    {Transient, "resources"},
 	"58":    {Transient, "system"},
 	"40":    {Transient, "rollback"},
-	"XX":    {Transient, "internal"},
+	"XX":    {Transient, repair.ReasonInternal},
 
 	"53400": {Configuration, "no_free_slot"},
-	"28":    {Refused, "auth"},
-	"3D":    {Configuration, "no_database"},
-	"42501": {Configuration, "privilege"},
+	"28":    {Refused, repair.ReasonAuth},
+	"3D":    {Configuration, repair.ReasonNoDatabase},
+	"42501": {Configuration, repair.ReasonPrivilege},
 	"25006": {Transient, "read_only"}, // a standby, or a server that was told so for a while
 	"22023": {Configuration, "invalid_option"},
 	"0A000": {Configuration, "unsupported"},
 	"42601": {Configuration, "syntax"},
 
 	"55000": {Human, "object_state"},
-	"42704": {Human, "undefined_object"},
+	"42704": {Human, repair.ReasonUndefinedObject},
 	"42":    {Human, "undefined"},
 	"22":    {Human, "data"},
 }
@@ -114,7 +114,7 @@ func judge(err error) verdict {
 	case errors.As(err, &parse):
 		return verdict{Configuration, "connection_string"}
 	case isTLS(err):
-		return verdict{Refused, "tls"}
+		return verdict{Refused, repair.ReasonTLS}
 	case errors.Is(err, ErrServerSilent):
 		return verdict{Transient, "silent"}
 	case errors.Is(err, ErrStreamEnded):
@@ -150,7 +150,7 @@ func byAnswers(errs []error) verdict {
 func weight(err error) int {
 	v := judge(err)
 	switch {
-	case v.reason == "network" || v.reason == "dns":
+	case v.reason == repair.ReasonNetwork || v.reason == repair.ReasonDNS:
 		return 0
 	case v.class == Transient:
 		return 3
@@ -186,13 +186,13 @@ func byNetwork(err error) verdict {
 	var op *net.OpError
 	switch {
 	case errors.As(err, &dns):
-		return verdict{Transient, "dns"}
+		return verdict{Transient, repair.ReasonDNS}
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
 		return verdict{Transient, "timeout"}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return verdict{Transient, "eof"}
 	case errors.As(err, &op):
-		return verdict{Transient, "network"}
+		return verdict{Transient, repair.ReasonNetwork}
 	}
 	return verdict{Transient, "other"}
 }

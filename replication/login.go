@@ -18,7 +18,7 @@ import (
 func deniedLogin(config *pgx.ConnConfig, err error) error {
 	var denial pgconn.PgError
 	for _, attempt := range slices.Concat(joined(err), []error{err}) {
-		if pg, ok := errors.AsType[*pgconn.PgError](attempt); ok && Reason(pg) == "privilege" {
+		if pg, ok := errors.AsType[*pgconn.PgError](attempt); ok && Reason(pg) == repair.ReasonPrivilege {
 			denial = *pg
 			break
 		}
@@ -41,5 +41,5 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 // lacksLogin reports that the role has NOLOGIN, which shares its SQLSTATE with the rejections of pg_hba.conf.
 func lacksLogin(err error) bool {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && Reason(pg) == "auth" && strings.Contains(pg.Message, "not permitted to log in")
+	return ok && Reason(pg) == repair.ReasonAuth && strings.Contains(pg.Message, "not permitted to log in")
 }

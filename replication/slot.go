@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
@@ -40,7 +41,7 @@ func execOnInactiveSlot(ctx context.Context, cfg *Config, sql string, args ...an
 		for {
 			// Advancing a slot decodes the WAL up to the position.
 			err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Exec(ctx, conn, sql, args...)
-			if Reason(err) != "slot_active" {
+			if Reason(err) != repair.ReasonSlotActive {
 				return err
 			}
 			if waitErr := backoff.Sleep(ctx, 100*time.Millisecond); waitErr != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
@@ -101,7 +102,7 @@ func Reading(rel *schema.Relation, err error) error {
 			err, long.ActualBodyLen>>20, maxMessage>>20))
 	case errors.Is(err, pgsession.ErrUnstableRows):
 		return configuration("condition", err)
-	case Reason(err) == "privilege":
+	case Reason(err) == repair.ReasonPrivilege:
 		return fmt.Errorf("%w; if the table uses row-level security, give the role BYPASSRLS or make it the table's owner", err)
 	}
 	return err

@@ -274,7 +274,7 @@ func (s *Stream) serverError(pg *pgconn.PgError) error {
 		return human("publication_missing", fmt.Errorf("%w: rows were written while the publication did not exist, so the slot cannot decode them. %s", err, overHole(s.slot)))
 	case v.class == Human: // about what the slot holds: no later try gets past it
 		return human(v.reason, err)
-	case v.reason == "internal" && s.dec.InTransaction():
+	case v.reason == repair.ReasonInternal && s.dec.InTransaction():
 		return s.lastResort(fmt.Errorf("%w. If the server fails here each time, it cannot decode this transaction", err))
 	}
 	return err

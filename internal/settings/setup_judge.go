@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
@@ -129,7 +130,7 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 	}
 	var errs []error
 	for _, f := range check.Database(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()}).Checks {
-		aboutLogin := f.Check == "postgresql.replication" || f.Check == "postgresql.connection" || replication.Reason(f.Err) == "privilege"
+		aboutLogin := f.Check == "postgresql.replication" || f.Check == "postgresql.connection" || replication.Reason(f.Err) == repair.ReasonPrivilege
 		switch {
 		case f.Level == report.Warning && j.repeats(f.Check):
 			j.report.Warning(strings.TrimSuffix(f.Message+"; set "+f.Repair, "; set "))
@@ -137,7 +138,7 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		case j.result.Locked != nil && (f.Code == daemon.Restart || errors.Is(f.Err, context.DeadlineExceeded) || pgsession.IsLockTimeout(f.Err)):
 		case f.Level == report.Error:
 			errs = appendDistinct(errs, &daemon.ExitError{Code: f.Code, Err: f.Err})
-		case replication.Reason(f.Err) == "table_unnamed":
+		case replication.Reason(f.Err) == repair.ReasonTableUnnamed:
 			j.report.Warning(f.Message)
 		case slices.Contains(toleratedByStartup, f.Check):
 			errs = appendDistinct(errs, daemon.Configuration(f.Err))

@@ -59,7 +59,7 @@ func (s *Settings) setupLoginError(role string, err error) error {
 	switch {
 	case !rejected || rejection.Code != invalidPassword && !strings.Contains(rejection.Message, "does not exist"):
 		return err
-	case s.Setup.URL == nil && replication.Reason(err) == "auth":
+	case s.Setup.URL == nil && replication.Reason(err) == repair.ReasonAuth:
 		return daemon.Configuration(fmt.Errorf("set %s to an administrator's connection string; without it, the setup logs in as the relay's role: %w",
 			option, rejection))
 	case s.Setup.URL != nil:

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -70,7 +71,7 @@ func (d *Database) addTable(ctx context.Context, found *start.Table) (err error)
 	t := &sourceTable{from: found.FromSQL(), shard: found.RowsSQL(), rel: found.Carried()}
 	t.Table = Table{Name: found.String(), OneOfSeveral: len(d.snapshot.Tables()) > 1, OrderBy: d.cfg.Replication.Selection.OrderBy}
 	if t.router, err = d.cfg.Routing.NewRowRouter(t.rel); err != nil {
-		return replication.Configuration.Problem("table_columns", "%w", err)
+		return replication.Configuration.Problem(repair.ReasonTableColumns, "%w", err)
 	}
 	if key := t.router.KeyColumn(); key.TypeOID != pgtype.JSONOID { // json has no equality operator
 		t.KeyColumn = replication.Quote(key.Name)

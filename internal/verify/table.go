@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -72,7 +73,7 @@ func findTimeColumn(rel *schema.Relation, named string) (string, error) {
 		}
 	}
 	if named != "" {
-		return "", replication.Configuration.Problem("table_columns", "verify.time.column: table %s has no timestamptz column %q", rel, named)
+		return "", replication.Configuration.Problem(repair.ReasonTableColumns, "verify.time.column: table %s has no timestamptz column %q", rel, named)
 	}
 	return "", nil
 }

@@ -107,7 +107,7 @@ func (j *judge) note(about string, blocks bool, err error) {
 const spare = 4
 
 func (j *judge) moreSenders() error {
-	if replication.Reason(j.Refused) != "too_many_connections" {
+	if replication.Reason(j.Refused) != repair.ReasonTooManyConnections {
 		return j.Refused
 	}
 	return &replication.Remedy{Err: j.Refused, Then: "restart the server", SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_wal_senders = %d", j.Senders.Most+1+spare)}}
@@ -152,11 +152,11 @@ func (j *judge) fitsSlot() error {
 func (j *judge) unusable() error {
 	name, s := j.cfg.Slot, j.Slot
 	if reason, lost := s.Lost(); lost {
-		return j.sendAgain("slot_lost", "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
+		return j.sendAgain(repair.ReasonSlotLost, "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
 			name, reason, preventInvalidation(reason))
 	}
 	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); (*dbstate.Slot)(s).Ahead(j.End) {
-		return j.sendAgain("slot_ahead", "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
+		return j.sendAgain(repair.ReasonSlotAhead, "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}
 	if j.replaced() {

@@ -71,7 +71,7 @@ func (t *Table) unloggedMembers() error {
 		problems = append(problems, fmt.Sprintf("%s %s.%s of the outbox %s is %s, so PostgreSQL does not replicate its rows", member, m.Schema, m.Name, t, kind))
 		sql = append(sql, repair.WithLockTimeout(remedy))
 	}
-	return configured("table_kind", errors.New(strings.Join(problems, ", and ")), sql...)
+	return configured(repair.ReasonTableKind, errors.New(strings.Join(problems, ", and ")), sql...)
 }
 
 // unsentRowsAdvice follows the report of an unpublished table.
@@ -159,7 +159,7 @@ func (j *judge) selectable() ([]Table, error) {
 		if qualified && (filter.ExcludeSchemas.Match(schema) || !filter.IncludeSchemas.Empty() && !filter.IncludeSchemas.Match(schema)) {
 			continue
 		}
-		return nil, replication.Configuration.Problem("no_table",
+		return nil, replication.Configuration.Problem(repair.ReasonNoTable,
 			"table.include.list names %s, which is not a table of database %q; correct it to schema.table, without quotes, or remove it", name, j.Database)
 	}
 	return tables, nil

@@ -76,9 +76,9 @@ func (j *judge) mayPublish() error {
 	case j.Role.Super:
 		return nil
 	case j.cfg.Autocreate == AllTables:
-		return problem("privilege", ", and this role has no permission to create it: FOR ALL TABLES requires a superuser")
+		return problem(repair.ReasonPrivilege, ", and this role has no permission to create it: FOR ALL TABLES requires a superuser")
 	case !j.Role.Create || !owned && j.cfg.Autocreate != NoTables:
-		return problem("privilege", ", and this role has no permission to create it: that requires CREATE on the database and ownership of the table")
+		return problem(repair.ReasonPrivilege, ", and this role has no permission to create it: that requires CREATE on the database and ownership of the table")
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func commentSQL(publication, text string) string {
 
 // NoInserts refuses a publication that publishes no new row.
 func NoInserts(publication string) error {
-	return configured("publication_shape",
+	return configured(repair.ReasonPublicationShape,
 		fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication), repair.PublishOnlyInserts(publication))
 }
 

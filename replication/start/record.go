@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -48,7 +49,7 @@ func (j *judge) replaced() bool {
 }
 
 func (j *judge) replacedSlot() error {
-	return j.sendAgain("slot_lost", "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
+	return j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
 		"so events may be missing in Kafka. If nothing is missing, as after pg_upgrade or a rollback to an older release, accept the slot with %s",
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit, j.cfg.store().ForgetLimitSQL())
 }

@@ -205,7 +205,7 @@ func (j *judge) checkShardFilter(t *Table) error {
 	if actual, _ := shard.ParseFilter(t.Filter); actual == t.shard {
 		return nil
 	}
-	return configured("publication_shape", fmt.Errorf("publication %q does not select the rows of shard %d in %s: its row filter is %q, expected %q",
+	return configured(repair.ReasonPublicationShape, fmt.Errorf("publication %q does not select the rows of shard %d in %s: its row filter is %q, expected %q",
 		j.cfg.Publication, j.cfg.Shard.Index, t, t.Filter, t.shardCondition()), j.republish(t)...)
 }
 

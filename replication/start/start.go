@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -345,7 +346,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	}
 	if err := s.link.Start(ctx, from.Confirmed); err != nil {
 		s.relink(ctx) // a failed START leaves the connection in an unclear state
-		if replication.Reason(err) == "slot_active" {
+		if replication.Reason(err) == repair.ReasonSlotActive {
 			err = nil
 		}
 		return false, err
@@ -372,7 +373,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 // another in its place, the slot decides where to start.
 func (s *Session) prove(ctx context.Context, f *Facts) (err error) {
 	s.memory.Proven, err = s.link.Has(ctx, s.memory.Position.Last)
-	if replication.Reason(err) == "slot_active" {
+	if replication.Reason(err) == repair.ReasonSlotActive {
 		err = nil // another relay was faster; the proof is repeated once the slot is free
 	} else if err == nil && !s.memory.Proven {
 		s.report.HistoryChanged(s.memory.Position, f.History)

@@ -210,7 +210,7 @@ func (j *judge) tables() {
 	blocks := j.Publication == nil || !j.memory.HadSlot && (!fit || j.makes() && j.cfg.Autocreate != NoTables)
 	for _, err := range unfit {
 		about := "table"
-		if replication.Reason(err) == "publication_shape" {
+		if replication.Reason(err) == repair.ReasonPublicationShape {
 			about = "publication"
 		}
 		j.note(about, blocks, err)
@@ -221,9 +221,9 @@ func (j *judge) noTable() error {
 	missing := fmt.Sprintf("no table of database %q matches %s; set %s to your table, or create one",
 		j.Database, j.cfg.Tables, repair.Option("table.include.list"))
 	if j.cfg.sharded() { // which -setup does not support
-		return replication.Configuration.Problem("no_table", "%s with the SQL from outbox-relay -print-ddl", missing)
+		return replication.Configuration.Problem(repair.ReasonNoTable, "%s with the SQL from outbox-relay -print-ddl", missing)
 	}
-	return replication.Configuration.Problem("no_table", "%w", &repair.Setup{Err: errors.New(missing)})
+	return replication.Configuration.Problem(repair.ReasonNoTable, "%w", &repair.Setup{Err: errors.New(missing)})
 }
 
 // routable asks whether new rows could be relayed, before the first one that cannot stops
@@ -244,7 +244,7 @@ func (j *judge) routable(t *Table) {
 	if j.cfg.Routable(t.Whole) == nil {
 		err = &replication.Remedy{Err: fmt.Errorf("the publication's column list omits a required column: %w", err), SQL: j.republish(t)}
 	}
-	j.note("table", j.makes() && !j.memory.HadSlot, replication.Configuration.Problem("table_columns", "%w", err))
+	j.note("table", j.makes() && !j.memory.HadSlot, replication.Configuration.Problem(repair.ReasonTableColumns, "%w", err))
 }
 
 // unnamed tells of a table that somebody added to the publication, and to no list.
@@ -252,7 +252,7 @@ func (j *judge) unnamed(t *Table) error {
 	if j.cfg.IgnoreUnlisted || j.cfg.Routable == nil || t.Relation == nil || j.cfg.Routable(t.Relation) != nil {
 		return nil
 	}
-	return replication.Configuration.Problem("table_unnamed", "publication %q includes %s, which has the columns of an outbox but is not in table.include.list, so replication will pause at its first row; "+
+	return replication.Configuration.Problem(repair.ReasonTableUnnamed, "publication %q includes %s, which has the columns of an outbox but is not in table.include.list, so replication will pause at its first row; "+
 		"add it to table.include.list or remove it from the publication", j.cfg.Publication, t)
 }
 
@@ -261,10 +261,10 @@ func (j *judge) unnamed(t *Table) error {
 func (j *judge) unfit(t *Table) error {
 	kinds := map[string]string{"v": "a view", "m": "a materialized view", "f": "a foreign table"}
 	if kind, bad := kinds[t.Kind]; bad {
-		return replication.Configuration.Problem("table_kind", "%s is %s, which PostgreSQL does not replicate; the outbox must be a table", t, kind)
+		return replication.Configuration.Problem(repair.ReasonTableKind, "%s is %s, which PostgreSQL does not replicate; the outbox must be a table", t, kind)
 	}
 	if t.Kind == "u" {
-		return configured("table_kind", fmt.Errorf("%s is unlogged, so PostgreSQL does not replicate its rows", t), repair.SetLogged(t.quoted()))
+		return configured(repair.ReasonTableKind, fmt.Errorf("%s is unlogged, so PostgreSQL does not replicate its rows", t), repair.SetLogged(t.quoted()))
 	}
 	if len(t.Unlogged) > 0 {
 		return t.unloggedMembers()
@@ -273,7 +273,7 @@ func (j *judge) unfit(t *Table) error {
 	case p == nil:
 		return nil // it will be made for the table
 	case t.Kind == "p" && !p.ViaRoot:
-		return configured("publication_shape", fmt.Errorf("%s is partitioned, and publication %q sends its rows under the names of the partitions; "+
+		return configured(repair.ReasonPublicationShape, fmt.Errorf("%s is partitioned, and publication %q sends its rows under the names of the partitions; "+
 			"to relay only some partitions, list them in table.include.list", t, j.cfg.Publication), repair.PublishViaRoot(j.cfg.Publication))
 	case !t.Published && t.Partition && p.ViaRoot:
 		return j.advisePublishing(t, fmt.Errorf("publication %q does not include partition %s under its own name; list the partitioned table in table.include.list, or publish the partition", j.cfg.Publication, t),
@@ -290,7 +290,7 @@ func (j *judge) filtered(t *Table) error {
 	case j.cfg.sharded():
 		return j.checkShardFilter(t)
 	case t.Filter != "":
-		return configured("publication_shape", fmt.Errorf("publication %q hides rows of %s with the row filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
+		return configured(repair.ReasonPublicationShape, fmt.Errorf("publication %q hides rows of %s with the row filter %s", j.cfg.Publication, t, t.Filter), j.republish(t)...)
 	}
 	return nil
 }
@@ -314,9 +314,9 @@ func (j *judge) readable() error {
 	switch {
 	case hidden != nil:
 		restricted := dbstate.RowSecurityProblem(dbstate.Name{Schema: hidden.Schema, Table: hidden.Name}, j.Role.Name)
-		return configured("privilege", restricted.Err, append(grants, restricted.SQL...)...)
+		return configured(repair.ReasonPrivilege, restricted.Err, append(grants, restricted.SQL...)...)
 	case len(grants) > 0:
-		return configuredOrSetup(repair.PreparesTable, "privilege", errors.New("this role has no permission to read the outbox table"), grants...)
+		return configuredOrSetup(repair.PreparesTable, repair.ReasonPrivilege, errors.New("this role has no permission to read the outbox table"), grants...)
 	}
 	return nil
 }

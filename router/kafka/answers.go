@@ -49,7 +49,9 @@ func (a *answer) outcomeOf(p *partition) outcome {
 }
 
 // closedWhileIdle reports whether the request failed because the peer had closed an idle connection.
-func (a *answer) closedWhileIdle() bool { return a.request.node.rested && reasonOf(a.err) == "network" }
+func (a *answer) closedWhileIdle() bool {
+	return a.request.node.rested && reasonOf(a.err) == reasonNetwork
+}
 
 // retriesAtOnce reports whether the request's failure says nothing about the broker.
 func (a *answer) retriesAtOnce() bool {

@@ -142,6 +142,12 @@ func codeName(code sarama.KError) string {
 	return "UNKNOWN_CODE"
 }
 
+// The results of reasonOf on which the producer branches. They are also released values of metric labels.
+const (
+	reasonNetwork = "network"
+	reasonTimeout = "timeout"
+)
+
 // reasonOf puts an error into a bounded set of names.
 func reasonOf(err error) string {
 	var code sarama.KError
@@ -157,9 +163,9 @@ func reasonOf(err error) string {
 		return "configuration"
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded),
 		errors.As(err, &netErr) && netErr.Timeout():
-		return "timeout"
+		return reasonTimeout
 	case errors.Is(err, sarama.ErrIncompleteResponse), errors.As(err, &garbled):
 		return "protocol"
 	}
-	return "network"
+	return reasonNetwork
 }

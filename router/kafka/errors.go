@@ -270,7 +270,7 @@ func final(err error) *ConfigError {
 		switch {
 		case errors.As(err, &config):
 			first = cmp.Or(first, config)
-		case !(errors.As(err, &dial) && dial.Op == "dial") && reasonOf(err) != "timeout":
+		case !(errors.As(err, &dial) && dial.Op == "dial") && reasonOf(err) != reasonTimeout:
 			return nil
 		}
 	}

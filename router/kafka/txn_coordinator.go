@@ -106,7 +106,7 @@ func (t *transactor) request(ctx context.Context, name string, request roundTrip
 
 // noteUnreachable keeps the Status disconnected, also in the next session, until the coordinator responds.
 func (t *transactor) noteUnreachable(err error) {
-	if reason := reasonOf(err); reason == "network" || reason == "timeout" {
+	if reason := reasonOf(err); reason == reasonNetwork || reason == reasonTimeout {
 		t.session.state.Connected, t.session.state.LastError = false, err.Error()
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -43,7 +44,7 @@ func (d *Database) Connect() (*pgx.ConnConfig, error) {
 		config.Password, err = d.Password()
 	}
 	if err != nil {
-		return nil, replication.Refused.Problem("auth", "%w", err)
+		return nil, replication.Refused.Problem(repair.ReasonAuth, "%w", err)
 	}
 	return config, nil
 }

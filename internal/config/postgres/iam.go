@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -46,5 +47,5 @@ func (d *Database) signIAMToken(ctx context.Context, config *pgconn.Config, conn
 	if awsauth.IsTransient(err) {
 		class = replication.Transient
 	}
-	return conn, class.Problem("auth", "sign an RDS IAM token: %w", err) // pgx closes conn
+	return conn, class.Problem(repair.ReasonAuth, "sign an RDS IAM token: %w", err) // pgx closes conn
 }

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"maps"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -41,7 +42,7 @@ func (h *Handler) bind(rel *schema.Relation) (*table, error) {
 	}
 	current := h.catalog.definition(rel.OID)
 	advice := h.feed.mismatchAdvice(err, current != nil && h.cfg.Routable(current) == nil)
-	problem := replication.Configuration.Problem("table_columns", "%w%s", err, advice)
+	problem := replication.Configuration.Problem(repair.ReasonTableColumns, "%w%s", err, advice)
 	if known && h.feed.Slot == "" {
 		return nil, problem // a query sees the current definition, so a retry works once the table is fixed
 	}

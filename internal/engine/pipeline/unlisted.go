@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -39,7 +40,7 @@ func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
 // Otherwise it pauses until an operator lists the table or unpublishes it.
 func (h *Handler) handleUnlistedRow(t *table) error {
 	if h.cfg.Errors.Unlisted == UnlistedFail {
-		return Fatal(replication.Configuration.Problem("table_unnamed", "published table %s has new rows and the columns of an outbox, "+
+		return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "published table %s has new rows and the columns of an outbox, "+
 			"and table.unnamed.handling.mode is fail; add the table to table.include.list, or set the mode to warn to ignore it", t.rel))
 	}
 	row := unlistedRow{rel: t.rel, arrived: time.Now(), mode: h.cfg.Errors.Unlisted}
@@ -65,11 +66,11 @@ func (h *Handler) pauseAt(row unlistedRow) error {
 			return nil
 		}
 		if problem != nil && current && row.mode == UnlistedAuto {
-			return Fatal(replication.Configuration.Problem("table_unnamed", "%w", problem))
+			return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "%w", problem))
 		}
 		if problem != nil && problem.Error() != logged {
 			logged = problem.Error()
-			h.cfg.Log.Error().Err(problem).Str("lsn", h.feed.position(h.transaction.CommitLSN)).Str("reason", "table_unnamed").
+			h.cfg.Log.Error().Err(problem).Str("lsn", h.feed.position(h.transaction.CommitLSN)).Str("reason", repair.ReasonTableUnnamed).
 				Msg("replication paused: published table is not in table.include.list")
 		}
 		select {

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -8,7 +9,7 @@ import (
 // BlocksSwitch reports whether a problem keeps a polling relay from switching to replication until an operator acts.
 func BlocksSwitch(p start.Problem) bool {
 	reason := replication.Reason(p.Err)
-	replaced := reason == "slot_lost" || reason == "slot_ahead" // by dropLostSlot
+	replaced := reason == repair.ReasonSlotLost || reason == repair.ReasonSlotAhead // by dropLostSlot
 	return p.Blocks && !replaced && replication.ClassOf(p.Err) != replication.Transient
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -42,7 +43,7 @@ func (s *Settings) requirePublished(ctx context.Context) error {
 	case !bypassed || facts.Slot == nil || slices.ContainsFunc(facts.Tables, needsSlot):
 		return err
 	case facts.Slot.Active: // usually a standby that has not noticed the recovery yet
-		return cmp.Or(err, replication.Transient.Problem("slot_active",
+		return cmp.Or(err, replication.Transient.Problem(repair.ReasonSlotActive,
 			"replication slot %q is in use by backend %d, so it cannot be advanced past the polled events yet", config.Slot, facts.Slot.ActivePID))
 	}
 	return errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
@@ -57,7 +58,7 @@ func unpublished(config *start.Config, facts start.Facts, tables []uint32) (err 
 	facts.Tables = slices.DeleteFunc(slices.Clone(facts.Tables), func(t start.Table) bool { return !slices.Contains(tables, t.OID) })
 	for _, problem := range start.Decide(config, &facts, &start.Memory{HadSlot: true}).Problems {
 		switch replication.Reason(problem.Err) {
-		case "publication_shape", "table_kind", "table_columns":
+		case repair.ReasonPublicationShape, repair.ReasonTableKind, repair.ReasonTableColumns:
 			err = errors.Join(err, problem.Err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -53,7 +54,7 @@ func (s *Session) survey(ctx context.Context) error {
 		}
 		return nil
 	})
-	if replication.Reason(err) == "no_table" {
+	if replication.Reason(err) == repair.ReasonNoTable {
 		s.ready, s.setupErr = nil, err
 		return nil
 	}

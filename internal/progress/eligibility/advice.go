@@ -98,5 +98,5 @@ func orphanedRow(ctx context.Context, conn *pgx.Conn, c *progress.Config, orphan
 }
 
 func noTableProblem(err error) error {
-	return &replication.Problem{Class: replication.Configuration, Reason: "no_table", Err: err}
+	return &replication.Problem{Class: replication.Configuration, Reason: repair.ReasonNoTable, Err: err}
 }

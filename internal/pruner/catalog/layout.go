@@ -106,12 +106,12 @@ func checkLogged(name replication.Name, kind string) error {
 	case "rp":
 		return nil
 	case "fp":
-		return replication.Configuration.Problem("table_kind", "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
+		return replication.Configuration.Problem(repair.ReasonTableKind, "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
 	case "ru":
-		return replication.Configuration.Problem("table_kind", "%w", repair.SQL(
+		return replication.Configuration.Problem(repair.ReasonTableKind, "%w", repair.SQL(
 			fmt.Errorf("%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; "+
 				"send them with outbox-relay -resend once it is logged", name),
 			repair.SetLogged(name.SQL())))
 	}
-	return replication.Configuration.Problem("table_kind", "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
+	return replication.Configuration.Problem(repair.ReasonTableKind, "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -69,7 +70,7 @@ func (p Progress) checkTable(ctx context.Context, conn *pgx.Conn) (exists bool, 
 		return false, err
 	}
 	if denied := access.Check(progress.ToPrune); denied != nil {
-		return true, replication.Configuration.Problem("privilege", "permission denied for progress table %s: %w", p.Table, denied)
+		return true, replication.Configuration.Problem(repair.ReasonPrivilege, "permission denied for progress table %s: %w", p.Table, denied)
 	}
 	return access.Exists, nil
 }

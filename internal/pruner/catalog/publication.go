@@ -156,10 +156,10 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	filter, sent := p.filter(layout)
 	switch {
 	case table != nil && table.isSet("prexcept"):
-		return c, replication.Configuration.Problem("publication_shape",
+		return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
 			"publication %q excludes %s, so delivery cannot be proven; remove the table from its EXCEPT list", p.name, t.Name)
 	case !named || !sent:
-		return c, replication.Configuration.Problem("publication_shape", "publication %q does not include %s, so delivery cannot be proven; "+
+		return c, replication.Configuration.Problem(repair.ReasonPublicationShape, "publication %q does not include %s, so delivery cannot be proven; "+
 			"set %s to the relay's publication, or %s",
 			p.name, t.Name, repair.Option("publication.name"), repair.Either("run outbox-relay with -setup", repair.RunSetup()))
 	case !p.row.isSet("pubinsert"):
@@ -168,7 +168,7 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	if filter != "" {
 		var sharded bool
 		if c.shard, sharded = shard.ParseFilter(filter); !sharded {
-			return c, replication.Configuration.Problem("publication_shape",
+			return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
 				"publication %q hides rows of %s with the row filter %s, so delivery cannot be proven; remove the filter", p.name, t.Name, filter)
 		}
 	}
@@ -183,7 +183,7 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	listed := table != nil
 	for _, child := range layout.children {
 		if childFilter, sent := p.filters[child.Name]; !sent || childFilter != filter {
-			return c, replication.Configuration.Problem("publication_shape",
+			return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
 				"publication %q does not include all rows of %s, which inherits from %s, so delivery cannot be proven; outbox-relay -check prints the repair",
 				p.name, child.Name, t.Name)
 		}

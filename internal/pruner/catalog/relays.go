@@ -93,7 +93,7 @@ func (s *Slot) Sighting(server Server, wal WAL) proof.Sighting {
 }
 
 // ReasonSlotLost is the reason of the error for a slot that has skipped events.
-const ReasonSlotLost = "slot_lost"
+const ReasonSlotLost = repair.ReasonSlotLost
 
 // Check refuses a slot whose confirmed position proves nothing about what the publication carries of this database's rows. s is nil
 // if there is none of the name.
@@ -120,7 +120,7 @@ func (s *Slot) Check(name, publication, database string) error {
 	case s.ConfirmedFlushLSN == 0:
 		return replication.Transient.Problem("slot_unready", "replication slot %q is still being created", name)
 	case !s.mayRead(publication):
-		return replication.Configuration.Problem("publication_shape", "replication slot %q is not streaming publication %q; set %s to the relay's publication",
+		return replication.Configuration.Problem(repair.ReasonPublicationShape, "replication slot %q is not streaming publication %q; set %s to the relay's publication",
 			name, publication, repair.Option("publication.name"))
 	}
 	return nil

@@ -18,7 +18,7 @@ func (t *Table) CheckShards(publications []Coverage) error {
 			sibling := p.shard
 			sibling.Index = index
 			if !present[sibling] {
-				return replication.Configuration.Problem("publication_shape",
+				return replication.Configuration.Problem(repair.ReasonPublicationShape,
 					"cannot prune %s: publication %q covers one of %d shards, and no configured publication covers shard %d; "+
 						"use the relays' %s and %s with %s %d",
 					t.Name, p.publication, sibling.Count, index, repair.Option("slot.name"), repair.Option("publication.name"), repair.Option("shard.count"), sibling.Count)

@@ -78,7 +78,7 @@ func ReadTables(ctx context.Context, conn *pgx.Conn, oids []uint32, columns Colu
 func (t *Table) Check(role string) error {
 	switch s := t.state; {
 	case !t.IsTable:
-		return replication.Configuration.Problem("table_kind", "%s is not a table", t.Name)
+		return replication.Configuration.Problem(repair.ReasonTableKind, "%s is not a table", t.Name)
 	case !s.Usage || !s.Select || !s.Access.Delete:
 		return denied(fmt.Errorf("permission denied to prune %s", t.Name),
 			repair.GrantSchema(t.Schema, role), repair.GrantTable(install.TablePrivileges, t.SQL(), role))
@@ -106,5 +106,5 @@ func (t *Table) CheckPositions(role string) error {
 }
 
 func denied(cause error, statements ...string) error {
-	return replication.Configuration.Problem("privilege", "%w", repair.SQL(cause, statements...))
+	return replication.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.SQL(cause, statements...))
 }

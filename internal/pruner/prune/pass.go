@@ -51,7 +51,7 @@ type pass struct {
 // prepare checks the table and loads what is known of it.
 func (s *pass) prepare(ctx context.Context) (err error) {
 	if s.table == nil {
-		return replication.Configuration.Problem("no_table",
+		return replication.Configuration.Problem(repair.ReasonNoTable,
 			"table %s does not exist in database %q; check %s or %s, which expect schema.table",
 			s.target.name, s.conn.Config().Database, repair.Option("table.include.list"), repair.Option("inbox.table"))
 	}

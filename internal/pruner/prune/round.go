@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -68,7 +69,7 @@ func (p *Pruner) beginRound(ctx context.Context, conn *pgx.Conn) (r *round, err 
 	}
 	p.track(targets)
 	if len(targets) == 0 {
-		return nil, replication.Transient.Problem("no_table",
+		return nil, replication.Transient.Problem(repair.ReasonNoTable,
 			"no outbox table of database %q matches table.include.list and has the column %q; check that option and table.field.event.payload",
 			conn.Config().Database, p.cfg.Matching.Payload)
 	}

@@ -117,7 +117,7 @@ func (n *notes) recovery(ctx context.Context) {
 	case replication.ClassOf(err) == replication.Configuration, replication.ClassOf(err) == replication.Human:
 		n.fail(check, err)
 	case source.Decide(n.state) == source.Recover:
-		n.fail(check, replication.Human.Problem("slot_lost", "the slot is lost and cannot be recovered: %w", err))
+		n.fail(check, replication.Human.Problem(repair.ReasonSlotLost, "the slot is lost and cannot be recovered: %w", err))
 	case errors.Is(err, polling.ErrNoCheckpoint):
 		n.warn(check, "", "-slot.recover is set up, but %v", err)
 	default:

@@ -64,7 +64,7 @@ func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, col
 			return nil
 		}, sql)
 	})
-	if pgsession.IsLockTimeout(err) || replication.Reason(err) == "privilege" {
+	if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege {
 		return headerSample{column: column}, nil
 	}
 	return sample, err

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -89,7 +90,7 @@ func (n *notes) polling(ctx context.Context) {
 	for _, rel := range relations {
 		plan, err := n.Bind(rel)
 		if err != nil {
-			n.fail("table", replication.Configuration.Problem("table_columns", "%w", err))
+			n.fail("table", replication.Configuration.Problem(repair.ReasonTableColumns, "%w", err))
 			continue
 		}
 		n.ok("table", "%s has the columns that the options name, and a usable position column", rel)
@@ -121,7 +122,7 @@ func (n *notes) replication(ctx context.Context) {
 				wrong = true
 				lenient := n.lenient
 				// A start tolerates options that do not fit a table, but only until that table's next row.
-				n.lenient = lenient || !p.Blocks && replication.Reason(p.Err) != "table_columns"
+				n.lenient = lenient || !p.Blocks && replication.Reason(p.Err) != repair.ReasonTableColumns
 				n.fail(about, p.Err)
 				n.lenient = lenient
 			}

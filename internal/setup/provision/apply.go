@@ -140,7 +140,7 @@ func (r *runner) checkComplete(plan *Plan) error {
 			if change.Kind != Grant || r.outcomes[change] != applied {
 				continue
 			}
-			err := replication.Configuration.Problem("privilege", "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
+			err := replication.Configuration.Problem(repair.ReasonPrivilege, "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
 			switch {
 			case change.isRequired():
 				return err
@@ -179,7 +179,7 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 		return nil, explain(err)
 	}
 	if facts.rows == nil {
-		return nil, replication.Configuration.Problem("privilege", "role %s cannot read all rows of %s; %s",
+		return nil, replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s",
 			r.conn.Config().User, r.config.Script.Progress, adminAdvice)
 	}
 	return NewPlan(r.config, facts)
@@ -301,7 +301,7 @@ func explain(err error) error {
 		return replication.Transient.Problem("lock", "another transaction holds a lock that the setup needs; %s again when it has ended",
 			repair.RunSetup())
 	case pg.Code == insufficientPrivilege:
-		return replication.Configuration.Problem("privilege", "%s; %s", pg.Message, adminAdvice)
+		return replication.Configuration.Problem(repair.ReasonPrivilege, "%s; %s", pg.Message, adminAdvice)
 	case pg.Hint != "":
 		return replication.Configuration.Problem("setup", "%s. %s", pg.Message, pg.Hint)
 	case replication.ClassOf(err) == replication.Transient:

@@ -50,7 +50,7 @@ func (p *planner) allowReplication(roleName string) {
 		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+replication.Quote(roleName)
 	}
 	step := &Step{ifDenied: &repair.Problem{
-		Err: replication.Configuration.Problem("privilege", "role %s needs REPLICATION, unless you use %s. Only a superuser can grant it or, "+
+		Err: replication.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION, unless you use %s. Only a superuser can grant it or, "+
 			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; "+
 			"Aiven has the switch pg_allow_replication for it", roleName, repair.Setting("mode", "polling")),
 		SQL: []string{sql},
