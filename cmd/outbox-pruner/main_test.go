@@ -73,3 +73,12 @@ func TestKafkaClientIsNotLinked(t *testing.T) {
 		t.Error("the pruner imports sarama")
 	}
 }
+
+func TestShortHelpFitsTwoScreens(t *testing.T) {
+	t.Parallel()
+	_, help, _ := execute(t, "-h")
+	head, options, _ := strings.Cut(help, "\n  -config file\n")
+	if strings.Count(help, "\n") > 55 || !strings.Contains(head, "\nExamples:\n") || strings.Contains(head, "\n  -") || !strings.Contains(options, "\n-help all shows ") {
+		t.Errorf("want at most 55 lines, with the examples, then -config and the other options, then -help all:\n%s", help)
+	}
+}

@@ -18,8 +18,17 @@ func TestHelpIsNarrow(t *testing.T) {
 			t.Errorf("wider than 80 columns: %s", line)
 		}
 	}
-	tail := help[strings.Index(help, "\nExamples:\n"):]
-	if !strings.Contains(tail, "outbox-relay -config connector.json") || !strings.Contains(tail, "\nExit codes: 0 ") || strings.Contains(tail, " (default ") {
-		t.Errorf("the help does not end with examples and exit codes:\n%s", tail)
+	head, tail, _ := strings.Cut(help, "\nPostgreSQL:\n")
+	if !strings.Contains(head, "outbox-relay -config connector.json") || !strings.Contains(tail, "\nExit codes: 0 ") {
+		t.Errorf("the help does not begin with examples and end with exit codes:\n%s", help)
+	}
+}
+
+func TestShortHelpFitsTwoScreens(t *testing.T) {
+	t.Parallel()
+	_, help, _ := execute(t, nil, "-h")
+	head, options, _ := strings.Cut(help, "\n  -config file\n")
+	if strings.Count(help, "\n") > 55 || !strings.Contains(head, "\nExamples:\n") || strings.Contains(head, "\n  -") || !strings.Contains(options, "\n-help all shows ") {
+		t.Errorf("want at most 55 lines, with the examples, then -config and the other options, then -help all:\n%s", help)
 	}
 }

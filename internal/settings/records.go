@@ -29,7 +29,7 @@ func (s *Settings) declareRouter(g *options.Group) {
 	choice(g, router.Choices, &o.AdditionalMissing, "table.field.additional.missing", "what to do if an additional column is missing")
 	g.String(&o.RouteByField, "route.by.field", o.RouteByField, "`column` that determines the topic")
 	g.String(&o.RouteTopicRegex, "route.topic.regex", o.RouteTopicRegex, "Java regular `expression` matched against the entire route.by.field value; a value that does not match is used as the topic name")
-	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` for a matching value; refer to capture groups as $1 or ${name}")
+	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` of an event, by default named after its aggregatetype; it applies where route.topic.regex matches, and refers to its groups as $1 or ${name}")
 	g.Bool(&o.RouteTombstoneOnEmptyPayload, "route.tombstone.on.empty.payload", false, "send a tombstone when the payload is NULL or blank")
 	g.String(&o.TraceField, "tracing.span.context.field", "", "`column` with the trace context (tracingspancontext in Quarkus), sent as the traceparent header")
 	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "how to handle an UPDATE of the outbox table, which is not relayed: warn and error log it, fatal stops the relay")

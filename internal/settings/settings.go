@@ -55,27 +55,20 @@ type Settings struct {
 
 // common are the options that -help shows.
 var common = []string{
-	"database.url", "database.hostname", "database.port", "database.user", "database.password.file", "database.dbname", "database.sslmode",
-	"mode", "slot.name", "slot.create", "slot.recover", "publication.name", "snapshot.mode", "table.include.list",
-	"table.fields.additional.placement", "route.by.field", "route.topic.regex", "route.topic.replacement", "table.expand.json.payload",
-	"key.converter", "value.converter",
-	"bootstrap.servers", "transactional.id", "compression.type", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.password.file", "ssl.truststore.location",
-	"topic.creation.enable", "topic.creation.default.partitions", "errors.tolerance", "errors.deadletterqueue.topic.name", "skip.lsn", "skip.id", "resend", "verify",
-	"web.listen-address", "log.level", "setup", "setup.url", "check", "print-ddl", "config.print", "config", "help", "version",
+	"config", "database.url", "database.password.file", "bootstrap.servers", "table.include.list", "mode", "slot.name",
+	"route.topic.replacement", "topic.creation.enable", "transactional.id", "errors.tolerance", "setup", "check", "verify",
 }
 
-var examples = []string{`# Set up the database, once or in every deployment:
-OUTBOX_RELAY_SETUP_URL=postgres://admin@db:5432/shop \
-  outbox-relay -database.url postgres://relay@db:5432/shop -setup`,
+var examples = []string{`# Set up the database as an administrator, once or in every deployment:
+OUTBOX_RELAY_SETUP_URL=postgres://admin@db/shop \
+  outbox-relay -database.url postgres://relay@db/shop -setup`,
 	`# Run:
-outbox-relay -database.url postgres://relay@db:5432/shop \
+outbox-relay -database.url postgres://relay@db/shop \
   -bootstrap.servers kafka:9092`,
-	`# Run with a configuration file and a password file:
-OUTBOX_RELAY_DATABASE_PASSWORD_FILE=/run/secrets/pg \
-  outbox-relay -config /etc/outbox-relay/outbox.conf`,
-	`# Show the options imported from a Debezium connector:
-outbox-relay -config connector.json \
-  -bootstrap.servers kafka:9092 -config.print`}
+	`# Check a configuration file; without -check, this runs the relay:
+outbox-relay -config outbox.conf -check`,
+	`# Convert a Debezium connector to such a file:
+outbox-relay -config connector.json -config.print=file > outbox.conf`}
 
 // Declare names every option once: its group, default and help. What belongs together is checked after all are set.
 func Declare(version string) (*options.Set, *Settings) {

@@ -28,7 +28,7 @@ type setupOptions struct {
 }
 
 func (o *setupOptions) declare(g *options.Group) {
-	g.Bool(&o.On, "setup", false, "create what the database lacks, and exit: the role, the outbox, the progress and pruner tables, the publication and the grants. "+
+	g.Bool(&o.On, "setup", false, "create what the database lacks, and exit; that is the role, the outbox, the progress and pruner tables, the publication and the grants. "+
 		"With -mode polling or -slot.recover, it also adds a position column to an existing outbox")
 	g.Secret(&o.URL, "setup.url", "connection string of an administrator, which only -setup uses; the default is the relay's own connection")
 	g.List(&o.applications, "setup.application.role", nil, "existing `roles` that -setup and -print-ddl=migration allow to insert events")

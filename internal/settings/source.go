@@ -22,9 +22,9 @@ func word[T ~string](text string) (T, error) { return T(text), nil }
 
 func (s *Settings) declarePolling(g *options.Group) {
 	p := &s.Polling
-	options.Parsed(g, &s.Relay.Mode, "mode", string(polling.Streams), "replication reads events from the WAL; polling queries the outbox table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
-	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "serial or identity `column` that orders events in polling mode")
-	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` that stores the polling checkpoint and lease, one row per slot.name", replication.ParseName, options.Identifier())
+	options.Parsed(g, &s.Relay.Mode, "mode", string(polling.Streams), "replication reads events from the WAL, polling queries the outbox table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
+	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "serial or identity `column` that numbers the events; polling mode reads them in this order, and slot recovery uses it to find the undelivered rows")
+	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", replication.ParseName, options.Identifier())
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }

@@ -33,41 +33,43 @@ func (s *Set) help(_ context.Context, asked *InfoError) (string, error) {
 // width is that of the narrowest terminal Usage is written for, in columns.
 const width = 80
 
-// Usage prints the options by group with their defaults, all or those that most people need, then the examples: what a
-// terminal shows at the end is what somebody new looks for first. It goes to stdout, where it can be searched and paged.
+// Usage prints the examples, and then all options by group, or the common ones in brief.
 func (s *Set) Usage(w io.Writer, all bool) error {
 	b := bufio.NewWriter(w)
 	wrap(b, s.program.Summary, "")
-	fmt.Fprintln(b)
-	wrap(b, s.sources(), "")
-	shown := map[*Option]bool{}
-	for _, name := range s.program.Common {
-		shown[s.option(name)] = true
-	}
-	more := 0
-	for _, g := range s.inOrder() {
-		var options []*Option
-		for _, o := range g.options {
-			if all || len(shown) == 0 && o.current() || shown[o] {
-				options = append(options, o)
-			}
-		}
-		more += len(g.options) - len(options)
-		if len(options) > 0 {
-			fmt.Fprintf(b, "\n%s:\n", g.title)
-		}
-		usage(b, options)
-	}
-	if more > 0 {
-		fmt.Fprintf(b, "\n-help all shows %d more options.\n", more)
-	}
 	fmt.Fprint(b, "\nExamples:")
 	for _, example := range s.program.Examples {
 		fmt.Fprintf(b, "\n  %s\n", strings.ReplaceAll(example, "\n", "\n  "))
 	}
-	fmt.Fprintln(b)
-	wrap(b, s.program.Footer, "")
+	if all || len(s.program.Common) == 0 {
+		s.allOptions(b)
+	} else {
+		s.commonOptions(b)
+	}
 	return b.Flush()
+}
+
+func (s *Set) allOptions(w io.Writer) {
+	fmt.Fprintln(w)
+	wrap(w, s.sources(), "")
+	for _, g := range s.inOrder() {
+		fmt.Fprintf(w, "\n%s:\n", g.title)
+		usage(w, g.options)
+	}
+	fmt.Fprintln(w)
+	wrap(w, s.program.Footer, "")
+}
+
+// commonOptions shows only the first clause of each help text, so that the help stays within two screens.
+func (s *Set) commonOptions(w io.Writer) {
+	fmt.Fprint(w, "\nCommon options:\n")
+	for _, name := range s.program.Common {
+		o := s.option(name)
+		head, _ := o.usage()
+		fmt.Fprintln(w, head)
+		wrap(w, o.summary(), "      ")
+	}
+	fmt.Fprintf(w, "\n-help all shows %d more options, the environment variables and the exit codes.\n", len(s.byName)-len(s.program.Common))
 }
 
 // sources says where values come from.

@@ -56,10 +56,10 @@ type Program struct {
 	Name    string // as typed; upper-cased it is also the prefix of the environment variables
 	Version string
 	Summary string // one or two sentences
-	// Common are the options that -help shows; the others are in -help all. None means all.
+	// Common are the options that -help shows, in this order; the others are in -help all. None means all.
 	Common   []string
 	Examples []string // command lines, with what they do in a comment before them
-	Footer   string   // the last paragraph
+	Footer   string   // the exit codes
 }
 
 // Set is all options of one program. Declare them through groups, then call Parse once. It is not safe for

@@ -57,10 +57,14 @@ func Declare(version string) (*options.Set, *Settings) {
 		Name:    Program,
 		Version: version,
 		Summary: "Deletes expired outbox rows in small batches once their delivery is proven. Also maintains partitions and cleans up inbox tables.",
+		Common: []string{
+			"config", "database.url", "database.password.file", "table.include.list", "slot.name", "publication.name",
+			"retention", "partitions", "inbox.table", "interval", "once", "dry-run", "check",
+		},
 		Examples: []string{
 			"# With the relay's file, after outbox-relay -setup:\noutbox-pruner -config /etc/outbox-relay/outbox.conf",
-			"# Print the SQL for a separate role and the state table:\noutbox-pruner -print-sql -table.include.list public.outbox",
 			"# Preview what would be deleted:\noutbox-pruner -database.url postgres://outbox_pruner@db:5432/shop \\\n  -slot.name outbox_relay -retention 72h -dry-run",
+			"# Print the SQL for a separate role and the state table:\noutbox-pruner -print-sql -table.include.list public.outbox",
 			"# As a daemon, for two relays:\noutbox-pruner -config /etc/outbox-relay/outbox-pruner.conf \\\n  -slot.name outbox_relay,warehouse",
 		},
 		Footer: "Exit codes: 0 graceful shutdown or pass complete, 1 transient error, 2 configuration error, 3 manual intervention required.",
@@ -91,10 +95,10 @@ func (s *Settings) declareProof(g *options.Group) {
 	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots: one for all, or one per slot", options.Verbatim())
 	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
-		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/upgrading.md"))
+		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/sharding.md"))
 	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),
-		"progress `table` of relays with -mode polling or -slot.recover", replication.ParseName, options.Identifier())
-	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "position `column` of those relays", options.NotEmpty())
+		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", replication.ParseName, options.Identifier())
+	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
 	options.Parsed(g, &p.State, "state.table", install.DefaultState.String(), "`table` that stores the pruner's state", replication.ParseName, options.Identifier())
 	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))
 	options.Parsed(g, &p.AssumeBefore, "assume.relayed.before", "",
