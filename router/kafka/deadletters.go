@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -30,7 +29,7 @@ type DeadLetters struct {
 	Context bool
 	// Connector is the value of the header __connect.errors.connector.name.
 	Connector string
-	// LogEach logs every dead letter, not only the first and one in 30 s
+	// LogEach logs every dead letter, not only the first of each reason and a count every 30 s
 	// (errors.log.enable).
 	LogEach bool
 	// LogRecord adds key and headers to those lines, never the value
@@ -81,16 +80,6 @@ func (m *Message) DeadLetterReason() string {
 // nothing more is taken: their reasons take memory that the Source does not count.
 const maxDeadLettersWaiting = 1024
 
-// longestShown bounds what a text shows of a key, a header or a name that may be no
-// topic's, in bytes.
-const longestShown = 256
-
-// deadLetterLog keeps account of dead letters for the log.
-type deadLetterLog struct {
-	count   int // since the last line
-	limiter loglimit.Limiter
-}
-
 // tolerates answers whether what a topic refuses becomes a dead letter instead of ending
 // the session. What the dead-letter topic itself refuses does not.
 func (s *session) tolerates(topic string) bool {
@@ -126,7 +115,7 @@ func (s *session) deadLettersAcked(done []*Message, partition int32, now time.Ti
 		}
 		s.deadLetterGone(m, now)
 		s.obs.DeadLetter(m.dead.Reason)
-		s.logDeadLetter(m, partition, now)
+		s.deadLetterLog.add(m, partition, now)
 	}
 	s.moreLeft = true // taking may have stopped at maxDeadLettersWaiting
 }
@@ -146,35 +135,6 @@ func (s *session) unhold(m *Message) {
 	if m.dead != nil {
 		s.deadLetterGone(m, time.Now())
 	}
-}
-
-// logDeadLetter logs the first dead letter at once, then one line in 30 s with how many
-// there were, or every one if that is wanted.
-func (s *session) logDeadLetter(m *Message, partition int32, now time.Time) {
-	d, b := &s.cfg.DeadLetters, &s.deadLetterLog
-	b.count++
-	if !d.LogEach && !b.limiter.Allow(now) {
-		return
-	}
-	r := m.dead
-	e := s.log.Warn().Str("reason", r.Reason).Str("error", r.Detail).Str("topic", shown(r.Topic)).
-		Str("id", headerID(m)).Str("lsn", fmt.Sprintf("%X/%X", m.LSN>>32, uint32(m.LSN))).
-		Str("dead_letter_topic", d.Topic).Int32("dead_letter_partition", partition).Int("count", b.count)
-	if d.LogRecord {
-		e.Bytes("key", shown(m.Key)).Int("value_bytes", len(m.Value)).Strs("headers", shownHeaders(m.Headers))
-	}
-	e.Msg("undeliverable event written to the dead-letter topic")
-	b.count = 0
-}
-
-func shown[T string | []byte](text T) T { return text[:min(len(text), longestShown)] }
-
-func shownHeaders(headers []router.Header) []string {
-	out := make([]string, len(headers))
-	for i, h := range headers {
-		out[i] = h.Key + "=" + string(shown(h.Value))
-	}
-	return out
 }
 
 // contextPrefix begins the names of Connect's error headers

@@ -181,7 +181,7 @@ func TestDeadLettersAreLogged(t *testing.T) {
 	for _, c := range []struct {
 		each, record bool
 		lines        int
-	}{{false, false, 1}, {true, false, 5}, {true, true, 5}} {
+	}{{false, false, 2}, {true, false, 5}, {true, true, 5}} {
 		t.Run(fmt.Sprint(c.each, c.record), func(t *testing.T) {
 			t.Parallel()
 			cl := newCluster(t)

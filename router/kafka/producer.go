@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
@@ -63,6 +64,8 @@ type Producer struct {
 	// proven lists the topics that have accepted a record. When one of them disappears or denies
 	// access, that is an outage and not the fault of the events that name it.
 	proven map[string]bool
+	// topicIDs are the ids that the topics had when they were last looked up. A topic that is created again gets a new one.
+	topicIDs map[string]sarama.Uuid
 }
 
 // New checks cfg and does no I/O.
@@ -70,11 +73,12 @@ func New(cfg Config, log zerolog.Logger, obs Observer) (*Producer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	p := &Producer{cfg: cfg.withDefaults(), log: log, obs: obs, who: nobody, proven: make(map[string]bool)}
+	p := &Producer{cfg: cfg.withDefaults(), log: log, obs: obs, who: nobody, proven: make(map[string]bool), topicIDs: make(map[string]sarama.Uuid)}
 	if token := p.cfg.Security.token; token != nil {
 		token.logFailedRefreshes(log)
 	}
 	p.control = &control{cfg: &p.cfg}
+	p.deadLetterLog = deadLetterLog{cfg: &p.cfg.DeadLetters, log: log}
 	return p, nil
 }
 
@@ -254,6 +258,7 @@ type trouble struct {
 	state   *Status // says since when, and how many failures there were
 	marks   int
 	limiter loglimit.Limiter
+	logged  bool // a failure was logged, so the recovery is too
 	clock   retryClock
 	expired error // ends the session
 }
@@ -281,9 +286,10 @@ func (t *trouble) raise(mark *bool, now time.Time, at where, err error) {
 	}
 	t.state.Failures++
 	t.state.LastError = err.Error()
-	if !t.limiter.Allow(now) {
+	if (isLeaderChange(err) && now.Sub(t.state.RetryingSince) < patience) || !t.limiter.Allow(now) {
 		return
 	}
+	t.logged = true
 	event := t.log.Warn().Err(err).Str("reason", reasonOf(err)).Int("failures", t.state.Failures)
 	if at.topic != "" {
 		event.Str("topic", at.topic)
@@ -297,6 +303,16 @@ func (t *trouble) raise(mark *bool, now time.Time, at where, err error) {
 	event.Msg("cannot send to Kafka, retrying")
 }
 
+// isLeaderChange recognizes the answers of brokers that do not agree on a partition's leader yet. That is normal for
+// a moment after a topic is created or a leader is elected, and is worth a warning only if it lasts.
+func isLeaderChange(err error) bool {
+	if _, needsOperator := errors.AsType[*topicError](err); needsOperator {
+		return false
+	}
+	code, ok := errors.AsType[sarama.KError](err)
+	return ok && classify(code) == outdated
+}
+
 // clear takes a mark back because what had failed works again.
 func (t *trouble) clear(mark *bool, now time.Time) {
 	if !*mark {
@@ -307,6 +323,8 @@ func (t *trouble) clear(mark *bool, now time.Time) {
 	if t.marks--; t.marks > 0 {
 		return
 	}
-	t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg("sending to Kafka recovered")
-	t.state.RetryingSince, t.state.Failures = time.Time{}, 0
+	if t.logged {
+		t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg("sending to Kafka recovered")
+	}
+	t.state.RetryingSince, t.state.Failures, t.logged = time.Time{}, 0, false
 }

@@ -158,7 +158,9 @@ func (s *session) wayOut(topic, reason string) string {
 	case ReasonNoTopic:
 		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s --create --topic %s; or start with %s",
 			server, topic, repair.Setting("topic.creation.enable", "true"))
-	case codeName(sarama.ErrMessageSizeTooLarge), codeName(sarama.ErrMessageSetSizeTooLarge):
+	case codeName(sarama.ErrMessageSetSizeTooLarge):
+		return fmt.Sprintf("the record does not fit into a log segment of the topic; raise that size: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config segment.bytes=N", server, topic)
+	case codeName(sarama.ErrMessageSizeTooLarge):
 		return fmt.Sprintf("raise the topic's limit: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config max.message.bytes=N", server, topic)
 	case codeName(sarama.ErrTopicAuthorizationFailed):
 		if s.cfg.Security.usesIAM() {

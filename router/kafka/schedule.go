@@ -156,6 +156,7 @@ func (s *session) wake(now time.Time) time.Time {
 			at = t
 		}
 	}
+	s.deadLetterLog.eachDue(sooner)
 	if len(s.timers) > 0 {
 		sooner(s.timers[0].due)
 	}

@@ -94,6 +94,7 @@ func (s *session) run(ctx context.Context) error {
 		}
 		s.ask(now)
 		s.report()
+		s.deadLetterLog.writeDue(now)
 		if err, finished := s.finished(); finished {
 			return s.stop(err)
 		}
@@ -179,6 +180,7 @@ func (s *session) end() {
 		}
 	}
 	s.working.Wait()
+	s.deadLetterLog.writeAll(time.Now())
 	s.state = Status{Connected: s.state.Connected, LastAck: s.state.LastAck, LastError: s.state.LastError}
 	s.show()
 }

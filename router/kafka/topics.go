@@ -113,13 +113,11 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 		s.lookAgain(t, sarama.ErrLeaderNotAvailable, now)
 		return
 	}
+	s.logAppearance(t, m)
 	if len(m.Partitions) < len(t.partitions) {
 		s.lose("topic %q was recreated with %d partitions instead of %d; reconnecting to partition its keys again",
 			t.name, len(m.Partitions), len(t.partitions))
 		return
-	}
-	if t.missing {
-		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("missing topic is now available")
 	}
 	t.missing, t.create, t.eager = false, false, false
 	t.internal = m.IsInternal
@@ -146,6 +144,24 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 	}
 	t.attempts = 0
 	s.trouble.clear(&t.failing, now)
+}
+
+// logAppearance reports a topic that was missing or has a new id. If it had accepted records, they were deleted with
+// it, and nothing else tells the operator: their positions are confirmed, so the relay does not send them again.
+func (s *session) logAppearance(t *topic, m *sarama.TopicMetadata) {
+	var unknown sarama.Uuid // brokers before Kafka 2.8 have no topic ids
+	recreated := t.missing
+	if before := s.topicIDs[t.name]; before != unknown && m.Uuid != unknown {
+		recreated = before != m.Uuid
+	}
+	s.topicIDs[t.name] = m.Uuid
+	switch {
+	case recreated && s.proven[t.name] && !s.isReceipts(t.name):
+		s.log.Warn().Str("topic", t.name).Int("partitions", len(m.Partitions)).
+			Msg("topic was deleted and created again, so Kafka has lost the records that it held; outbox-relay -verify true lists the missing events")
+	case t.missing:
+		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("missing topic is now available")
+	}
 }
 
 // lead notes who leads a partition. A new leader is tried at once: the pause was
