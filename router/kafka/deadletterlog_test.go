@@ -19,8 +19,10 @@ func TestDeadLetterCountIsDueWhenTheIntervalEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
+	var m Message
+	m.dead = &RecordError{Refusal: Refusal{Reason: "A"}}
 	for range 3 {
-		p.deadLetterLog.add(&Message{dead: &RecordError{Refusal: Refusal{Reason: "A"}}}, 0, start)
+		p.deadLetterLog.add(&m, 0, start)
 	}
 	idle := &session{Producer: p, questions: questions{asking: true, silent: true}}
 	due := idle.wake(start)

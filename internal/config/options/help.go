@@ -41,7 +41,7 @@ func (s *Set) Usage(w io.Writer, all bool) error {
 	for _, example := range s.program.Examples {
 		fmt.Fprintf(b, "\n  %s\n", strings.ReplaceAll(example, "\n", "\n  "))
 	}
-	if all || len(s.program.Common) == 0 {
+	if all {
 		s.allOptions(b)
 	} else {
 		s.commonOptions(b)
@@ -63,13 +63,19 @@ func (s *Set) allOptions(w io.Writer) {
 // commonOptions shows only the first clause of each help text, so that the help stays within two screens.
 func (s *Set) commonOptions(w io.Writer) {
 	fmt.Fprint(w, "\nCommon options:\n")
+	var common []*Option
 	for _, name := range s.program.Common {
-		o := s.option(name)
+		common = append(common, s.option(name))
+	}
+	if common == nil {
+		common = slices.DeleteFunc(slices.Collect(s.each()), func(o *Option) bool { return !o.current() })
+	}
+	for _, o := range common {
 		head, _ := o.usage()
 		fmt.Fprintln(w, head)
 		wrap(w, o.summary(), "      ")
 	}
-	fmt.Fprintf(w, "\n-help all shows %d more options, the environment variables and the exit codes.\n", len(s.byName)-len(s.program.Common))
+	fmt.Fprintf(w, "\n-help all shows %d more options, the environment variables and the exit codes.\n", len(s.byName)-len(common))
 }
 
 // sources says where values come from.

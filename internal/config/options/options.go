@@ -56,7 +56,7 @@ type Program struct {
 	Name    string // as typed; upper-cased it is also the prefix of the environment variables
 	Version string
 	Summary string // one or two sentences
-	// Common are the options that -help shows, in this order; the others are in -help all. None means all.
+	// Common are the options that -help shows, in this order; the others are in -help all. None means all that are not deprecated.
 	Common   []string
 	Examples []string // command lines, with what they do in a comment before them
 	Footer   string   // the exit codes
