@@ -55,13 +55,13 @@ func TestLogAccountsForEveryDeadLetter(t *testing.T) {
 
 func TestLeaderChangeIsLoggedOnlyIfItLasts(t *testing.T) {
 	t.Parallel()
-	for _, code := range []*kerr.Error{kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition} {
+	for reason, code := range map[string]*kerr.Error{"NOT_LEADER_OR_FOLLOWER": kerr.NotLeaderForPartition, "UNKNOWN_TOPIC_OR_PARTITION": kerr.UnknownTopicOrPartition} {
 		c := newCluster(t, kfake.SeedTopics(1, "a"))
 		r := newRig(t, c.config())
 		c.Fault(kfake.Fault{Keys: produceKey, Err: code, Count: 1})
 		r.runAll(t, newSource(message("a", "k", 0)))
-		if log := r.log.String(); log != "" || r.obs.failed(code.Message) != 1 {
-			t.Errorf("%s: want one counted failure and no log, got %v and\n%s", code.Message, r.obs.counts, log)
+		if log := r.log.String(); log != "" || r.obs.failed(reason) != 1 {
+			t.Errorf("%s: want one counted failure and no log, got %v and\n%s", reason, r.obs.counts, log)
 		}
 	}
 	c := newCluster(t, kfake.SeedTopics(1, "a"))
@@ -69,17 +69,6 @@ func TestLeaderChangeIsLoggedOnlyIfItLasts(t *testing.T) {
 	c.Fault(kfake.Fault{Keys: produceKey, Err: kerr.NotLeaderForPartition, Count: -1})
 	r.start(t, newSource(message("a", "k", 0)))
 	eventually(t, "a warning", func() bool { return strings.Contains(r.log.String(), "cannot send to Kafka, retrying") })
-}
-
-func TestSizeErrorsNameTheirSetting(t *testing.T) {
-	t.Parallel()
-	for code, setting := range map[*kerr.Error]string{kerr.RecordListTooLarge: "segment.bytes", kerr.MessageTooLarge: "max.message.bytes"} {
-		c := newCluster(t, kfake.SeedTopics(1, "a"))
-		c.Fault(kfake.Fault{Keys: produceKey, Err: code, Count: -1})
-		if err := newRig(t, c.config()).fails(t, newSource(message("a", "k", 0))); !strings.Contains(err.Error(), "--add-config "+setting+"=N") {
-			t.Errorf("%s: got %v, want the advice to raise %s", code.Message, err, setting)
-		}
-	}
 }
 
 func TestRecreatedTopicIsAWarning(t *testing.T) {

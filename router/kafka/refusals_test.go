@@ -109,7 +109,7 @@ func TestRefusedRecordIsSearched(t *testing.T) {
 	t.Parallel()
 	for code, hint := range map[*kerr.Error]string{
 		kerr.InvalidRecord: "cleanup.policy=compact", kerr.InvalidTimestamp: "message.timestamp.after.max.ms",
-		kerr.MessageTooLarge: "max.message.bytes", kerr.RecordListTooLarge: "max.message.bytes",
+		kerr.MessageTooLarge: "max.message.bytes", kerr.RecordListTooLarge: "segment.bytes",
 	} {
 		for _, at := range []int{0, 499, 999} {
 			eachWay(t, fmt.Sprintf("%s at %d", code.Message, at), func(t *testing.T, deadLetters bool) {
