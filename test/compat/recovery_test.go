@@ -22,7 +22,9 @@ const prunerPackage = "github.com/outbox-relay/outbox-relay/cmd/outbox-pruner"
 func (m *migration) addAndRemoveRecovery(t *testing.T, relay *procs.Proc) *procs.Proc {
 	t.Helper()
 	const rows = 100 // so that every run of the relay is in the ledger
-	if output, err := m.shell(m.ctx, t, guideCommand(t, "OUTBOX_RELAY_SETUP_URL=")); err != nil {
+	// Each shell has a new directory, so a command that reads outbox.conf writes it first.
+	convert := guideCommand(t, "outbox-relay "+takeoverArguments+" -config.print=file") + " && "
+	if output, err := m.shell(m.ctx, t, convert+guideCommand(t, "OUTBOX_RELAY_SETUP_URL=")); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
 	m.stopRelay(t, relay)
@@ -38,8 +40,7 @@ func (m *migration) addAndRemoveRecovery(t *testing.T, relay *procs.Proc) *procs
 	if err != nil {
 		t.Fatal(err)
 	}
-	pruner := strings.Replace(guideCommand(t, "outbox-pruner "), "dbz_publication", migrationSlot, 1)
-	if output, err := m.shell(m.ctx, t, pruner+" -once"); err != nil {
+	if output, err := m.shell(m.ctx, t, convert+guideCommand(t, "outbox-pruner ")+" -once"); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
 	m.stopRelay(t, relay)

@@ -50,7 +50,7 @@ func alerts(t *testing.T) []alert {
 func TestAlertsHaveAPage(t *testing.T) {
 	t.Parallel()
 	sections := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^## (\w+)$`).FindAllStringSubmatch(read(t, "docs/runbook.md"), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^### (\w+)$`).FindAllStringSubmatch(read(t, "docs/runbook.md"), -1) {
 		sections[strings.ToLower(m[1])] = m[1]
 	}
 	for _, a := range alerts(t) {

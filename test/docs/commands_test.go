@@ -63,10 +63,10 @@ var (
 )
 
 // commandLines returns the lines of a block that start a program, with what is continued behind a backslash. A word …
-// stands for what the reader knows, and is left out.
+// stands for what the reader knows, and is left out. So is a redirection to outbox.conf, which other commands are reading.
 func commandLines(text string) []string {
 	var lines []string
-	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", "|\n", "| ", " …", "").Replace(text)) {
+	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", "|\n", "| ", " …", "", " > outbox.conf", "").Replace(text)) {
 		line = strings.TrimSpace(line)
 		if option.MatchString(line) {
 			line = "outbox-relay " + line

@@ -35,6 +35,7 @@ func TestGuideRunsInAFreshModule(t *testing.T) {
 	for _, each := range []*pgtest.DB{db, withoutOutbox} {
 		each.Exec(t, schema.DDLInbox+`CREATE TABLE orders (id text, state text); CREATE TABLE invoices (order_id text)`)
 	}
+	db.Exec(t, `DO $$BEGIN CREATE ROLE shop; EXCEPTION WHEN duplicate_object THEN NULL; END$$`) // the guide's application role
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	checkout, err := filepath.Abs("../..")
 	if err != nil {

@@ -43,7 +43,7 @@ func TestReadme(t *testing.T) {
 }
 
 func (r readme) try(t *testing.T) {
-	content, err := os.ReadFile("../../docs/pattern.md")
+	content, err := os.ReadFile("../../docs/outbox-table.md")
 	if err != nil {
 		t.Fatal(err)
 	}

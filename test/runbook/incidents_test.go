@@ -23,14 +23,14 @@ const (
 	resendDeadLetters = relayCommand + " -resend dead-letters -resend.confirm"
 )
 
-// TestIncidentPage executes all of docs/incidents.md in its order.
+// TestIncidentPage executes all of docs/incidents.md and docs/auditing.md in their order.
 func TestIncidentPage(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"replication", "polling"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			page, deadTopic := new(section), kafkatest.UniquePrefix(t)+"dead"
-			for _, s := range readPage(t, "../../docs/incidents.md") {
+			for _, s := range append(readPage(t, "../../docs/incidents.md"), readPage(t, "../../docs/auditing.md")...) {
 				for _, b := range s.blocks {
 					if b.language != "text" {
 						b.text = strings.ReplaceAll(b.text, "shop-outbox.dead", deadTopic)
@@ -42,6 +42,7 @@ func TestIncidentPage(t *testing.T) {
 			o.deliverOversizedEvent()
 			o.skipEvent(mode == "replication")
 			id := o.redriveDeadLetters(deadTopic)
+			o.repairRow(deadTopic)
 			o.findEvent(id)
 			o.resendSince()
 			o.requireOutput("OK: all")
@@ -125,6 +126,20 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	o.requireVersions("dead", 1, 3, 4, 3, 4, 5, 2, 3, 4, 5)
 	o.requireNoDuplicatesExcept("dead")
 	return id
+}
+
+// repairRow corrects a dead letter that its writer caused.
+func (o *operator) repairRow(deadTopic string) {
+	valid := o.AggregateType("public")
+	id := deployment.Query[string](o.Deployment, strings.Replace(o.eventSQL("repaired", 1, 0), valid, "order item", 1))
+	o.Exec(`UPDATE audit.ledger SET kind = $1 WHERE key = 'repaired'`, valid)
+	o.must(o.Read(deadTopic).WaitFor(o.Context(), []judge.Committed{{ID: id}}))
+	o.set("ID", id)
+	o.set("TYPE", valid)
+	o.next()
+	o.requireOutput("1 delivered, 0 dead-lettered")
+	o.awaitEvent(id)
+	o.requireVersions("repaired", 1)
 }
 
 func (o *operator) findEvent(id string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
-// TestProductionGuide follows docs/production.md from an empty database to a takeover and a lost slot.
+// TestProductionGuide follows docs/production.md from an empty database to a bad row, a takeover and a lost slot.
 func TestProductionGuide(t *testing.T) {
 	t.Parallel()
 	o := &operator{Deployment: deployment.New(t, deployment.Config{}), t: t}
@@ -37,6 +37,12 @@ func TestProductionGuide(t *testing.T) {
 	if len(o.pending) > 0 {
 		t.Errorf("this block was not executed:\n%s", o.pending[0].text)
 	}
+
+	// The ledger's trigger is bypassed, because this event is not expected in a topic.
+	o.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
+		INSERT INTO outbox (aggregatetype, aggregateid, type) VALUES ('not a topic', '1', 'Bad'); COMMIT`)
+	o.AwaitDelivery()
+	requireWords(t, o.MustShell(relayCommand+` -verify "type = 'Bad'"`), "dead-lettered", "INVALID_TOPIC_EXCEPTION")
 
 	o.relay.Stop(t)
 	standby.AwaitReady(t)

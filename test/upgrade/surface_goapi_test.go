@@ -27,12 +27,12 @@ func TestReleasedGoAPI(t *testing.T) {
 		func([]string) []string { return append(exportedAPI(t, "../.."), supersededAPI(t)...) })
 }
 
-// supersededAPI returns the entries of the first release that conflict with the second, as far as CHANGELOG.md
+// supersededAPI returns the entries of the first release that conflict with the second, as far as the upgrade page
 // lists them. Nothing that the second release has can be excused this way.
 func supersededAPI(t *testing.T) (entries []string) {
 	t.Helper()
 	var listed []string
-	_, section, _ := strings.Cut(readFile(t, "../../CHANGELOG.md"), "\n### Go API of release 1")
+	_, section, _ := strings.Cut(readFile(t, "../../docs/upgrading.md"), "\n### Go API of release 1")
 	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*?) \\|").FindAllStringSubmatch(section, -1) {
 		for name := range strings.SplitSeq(row[2], ", ") {
 			listed = append(listed, row[1]+"."+strings.Trim(name, "`"))
