@@ -12,7 +12,7 @@ import (
 
 // Config describes a relay that keeps progress rows, by polling or with a checkpoint.
 //
-// It is released as polling.Config, so it must gain no exported field or method.
+// It is released as polling.Config, so it must gain no exported field or method. The comment there repeats the fields.
 type Config struct {
 	// Dial opens an ordinary connection. It may lead through a pooler in transaction
 	// mode, so no setting of the session may be relied on.
