@@ -41,3 +41,10 @@ func TestDeprecatedWrappers(t *testing.T) {
 		}
 	}
 }
+
+// The fourth release allowed an unkeyed literal. Like that, this conversion compiles only with exactly these fields.
+var _ = replication.Remedy(struct {
+	Err         error
+	SQL         []string
+	Then, Start string
+}{})
