@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 )
 
@@ -78,7 +79,7 @@ func (p *planner) planPruner() {
 		}
 		p.plan.MissingInboxes = append(p.plan.MissingInboxes, inbox)
 		p.warn("inbox.table: %s does not exist, and outbox-pruner needs it; when the application has created it, "+
-			"run -setup again to grant the pruner's privileges", inbox)
+			"%s again to grant the pruner's privileges", inbox, repair.RunSetup())
 	}
 	p.plan.add(step)
 	if p.plan.PrunerIsForeign && len(step.sql) > 0 {
