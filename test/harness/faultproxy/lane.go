@@ -1,9 +1,11 @@
 package faultproxy
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,6 +35,8 @@ type lane struct {
 	from, to *net.TCPConn
 	queue    chan chunk
 	free     chan []byte // buffers of chunks that were written
+
+	replication atomic.Bool // it carries the requests of a PostgreSQL replication connection
 
 	passed int64       // bytes, counted by the writer
 	seen   *truncation // the last one the writer met
@@ -66,9 +70,12 @@ func (n *lane) recycle(c chunk) {
 // read takes what comes until the stream ends. After a cut it goes on for as long as the deadline lets it, for nothing.
 func (n *lane) read() {
 	defer close(n.queue)
-	for {
+	for first := true; ; first = false {
 		buf := n.buffer()
 		count, err := n.from.Read(buf)
+		if first {
+			n.replication.Store(bytes.Contains(buf[:count], []byte("\x00replication\x00"))) // a startup parameter
+		}
 		if count > 0 {
 			n.put(chunk{bytes: buf[:count], at: time.Now()})
 		}
@@ -136,7 +143,8 @@ func (n *lane) pass(bytes []byte) bool {
 
 // piece is how much may pass at once, and how long nothing may after it.
 func (n *lane) piece(bytes []byte) ([]byte, time.Duration) {
-	rate := n.link.proxy.now(n.way).BytesPerSecond
+	faults, _ := n.look()
+	rate := faults.BytesPerSecond
 	if rate <= 0 {
 		return bytes, 0
 	}
@@ -148,7 +156,7 @@ func (n *lane) piece(bytes []byte) ([]byte, time.Duration) {
 // await waits until what was read at that time may pass. It answers false when the connection is cut.
 func (n *lane) await(read time.Time) bool {
 	for {
-		faults, changed := n.link.proxy.look(n.way)
+		faults, changed := n.look()
 		wait := time.Duration(0)
 		if !read.IsZero() {
 			wait = time.Until(read.Add(faults.Delay))
@@ -195,14 +203,13 @@ func (n *lane) cut() bool {
 	}
 }
 
-// look returns the faults of a direction now, and what tells when they change.
-func (p *Proxy) look(d Direction) (Faults, <-chan struct{}) {
+// look returns the faults of the lane now, and what tells when they change.
+func (n *lane) look() (Faults, <-chan struct{}) {
+	p := n.link.proxy
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.faults[d], p.changed
-}
-
-func (p *Proxy) now(d Direction) Faults {
-	f, _ := p.look(d)
-	return f
+	if p.sql != (Faults{}) && n.way == ToServer && !n.replication.Load() {
+		return p.sql, p.changed
+	}
+	return p.faults[n.way], p.changed
 }

@@ -58,6 +58,7 @@ type Proxy struct {
 	target   string
 	refuse   bool
 	faults   [directions]Faults
+	sql      Faults
 	truncate [directions]*truncation
 	changed  chan struct{} // closed and replaced when faults change
 	links    map[*link]bool
@@ -105,6 +106,15 @@ func (p *Proxy) SetBoth(f Faults) {
 	p.Set(ToClient, f)
 }
 
+// SetSQL replaces the faults of requests to PostgreSQL, except on replication connections. A Stall is then a
+// pooler without a free backend, and a Delay is a slow server. The connections must not use TLS.
+func (p *Proxy) SetSQL(f Faults) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sql = f
+	p.tell()
+}
+
 // Refuse makes new connections end with RST at once, or stops doing so.
 func (p *Proxy) Refuse(refuse bool) {
 	p.mu.Lock()
@@ -117,7 +127,7 @@ func (p *Proxy) Heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuse = false
-	p.faults = [directions]Faults{}
+	p.faults, p.sql = [directions]Faults{}, Faults{}
 	p.truncate = [directions]*truncation{}
 	p.tell()
 }
