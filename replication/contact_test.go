@@ -26,47 +26,49 @@ func pauseAtFirstRow(t *testing.T, stream *replication.Stream, h *observer, room
 	}
 }
 
+// The proxy acknowledges every status update, so only the messages can end the lease.
 func TestLeaseEndsBeforeTheSession(t *testing.T) {
 	t.Parallel()
 	stall := faultproxy.Faults{Stall: true}
-	faults := map[string]func(*faultproxy.Proxy){
-		"both directions": func(p *faultproxy.Proxy) { p.SetBoth(stall) },
-		"to the server":   func(p *faultproxy.Proxy) { p.Set(faultproxy.ToServer, stall) },
-	}
-	for name, fault := range faults {
-		for state, paused := range map[string]bool{"reading": false, "under backpressure": true} {
-			t.Run(name+", "+state, func(t *testing.T) {
-				t.Parallel()
-				db := pgtest.NewDB(t)
-				db.Exec(t, outboxTable+`; CREATE TABLE other (n int); ALTER DATABASE `+db.Name+setSenderTimeout)
-				cfg, proxy := proxied(t, db)
-				cfg.Silence = time.Minute // only the lease is at work
-				stream := open(t, cfg)
-				h, first := observe(stream), "1"
-				if paused {
-					pauseAtFirstRow(t, stream, h, nil)
-					first = "paused"
-				}
-				done := runUntilCleanup(t, stream, h)
-				db.Exec(t, `INSERT INTO outbox VALUES (1)`)
-				h.wantRows(t, done, first)
+	toServer := func(p *faultproxy.Proxy) { p.Set(faultproxy.ToServer, stall) }
+	for name, test := range map[string]struct {
+		database func(testing.TB) *pgtest.DB
+		fault    func(*faultproxy.Proxy)
+	}{
+		"both directions": {pgtest.NewDB, func(p *faultproxy.Proxy) { p.SetBoth(stall) }},
+		"to the server":   {pgtest.NewDB, toServer},
+		"to a server that sends a keepalive for each skipped transaction": {synchronousDB, toServer},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := test.database(t)
+			db.Exec(t, outboxTable+`; CREATE TABLE other (n int); ALTER DATABASE `+db.Name+setSenderTimeout)
+			cfg, proxy := proxied(t, db)
+			cfg.Silence = time.Minute // only the lease is at work
+			conn := db.Connect(t)
+			db.Exec(t, `CREATE PUBLICATION outbox FOR TABLE outbox`)
+			db.Exec(t, `ALTER DATABASE `+db.Name+` SET synchronous_commit = on`) // for the walsender, not for conn
+			cfg.CreateSlot = true
+			stream := open(t, cfg)
+			h := observe(stream)
+			done := runUntilCleanup(t, stream, h)
+			db.Exec(t, `SET synchronous_commit = local; INSERT INTO outbox VALUES (1)`)
+			h.wantRows(t, done, "1")
 
-				fault(proxy)
-				defer proxy.Cut(faultproxy.RST)
-				conn := db.Connect(t)
-				wait.Until(t, testTimeout, "the server ends the session", func(ctx context.Context) error {
-					var inactive bool // the INSERT causes keepalives
-					err := conn.QueryRow(ctx, `WITH noise AS (INSERT INTO other VALUES (1)) `+slotInactiveSQL).Scan(&inactive)
-					if err == nil && !inactive {
-						err = errors.New("the slot is active")
-					}
-					return err
-				})
-				if left := time.Until(*h.until.Load()); left > 0 {
-					t.Errorf("the slot is free, and the lease lasts another %s", left)
+			test.fault(proxy)
+			defer proxy.Cut(faultproxy.RST)
+			wait.Until(t, testTimeout, "the server ends the session", func(ctx context.Context) error {
+				var inactive bool // the INSERT causes keepalives
+				err := conn.QueryRow(ctx, `WITH noise AS (INSERT INTO other VALUES (1)) `+slotInactiveSQL).Scan(&inactive)
+				if err == nil && !inactive {
+					err = errors.New("the slot is active")
 				}
+				return err
 			})
-		}
+			if left := time.Until(*h.granted.Load()); left > 0 {
+				t.Errorf("the slot is free, and the lease would last another %s if the proxy hid the close", left)
+			}
+		})
 	}
 }
 

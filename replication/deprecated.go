@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -38,12 +37,11 @@ func ParseShardFilter(text string) (ShardFilter, bool) { return shard.ParseFilte
 //
 // Deprecated: Use start.Facts.Tables.
 func (s *Stream) NameNow(ctx context.Context, oid uint32) (namespace, name string, err error) {
-	err = s.queryCatalog(ctx, func(ctx context.Context) error {
-		table, _, err := dbstate.Lookup(ctx, s.sql, oid)
-		namespace, name = table.Schema, table.Table
-		return err
+	table, err := queryCatalog(ctx, s, func(ctx context.Context, conn *pgx.Conn) (dbstate.Relation, error) {
+		table, _, err := dbstate.Lookup(ctx, conn, oid)
+		return table, err
 	})
-	return namespace, name, err
+	return table.Schema, table.Table, err
 }
 
 // NamedByPublication reports whether the publication lists the table or one of its partition ancestors. A dropped table
@@ -51,32 +49,28 @@ func (s *Stream) NameNow(ctx context.Context, oid uint32) (namespace, name strin
 //
 // Deprecated: Use start.Facts.Tables.
 func (s *Stream) NamedByPublication(ctx context.Context, oid uint32) (named bool, err error) {
-	err = s.queryCatalog(ctx, func(ctx context.Context) error {
-		_, _, err := dbstate.Lookup(ctx, s.sql, oid)
+	return queryCatalog(ctx, s, func(ctx context.Context, conn *pgx.Conn) (named bool, _ error) {
+		_, _, err := dbstate.Lookup(ctx, conn, oid)
 		dropped := errors.Is(err, pgx.ErrNoRows)
 		if err != nil && !dropped {
-			return err
+			return false, err
 		}
-		return s.sql.QueryRow(ctx, `SELECT
+		err = conn.QueryRow(ctx, `SELECT
 				EXISTS (SELECT FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid
 					AND (r.prrelid = $2 OR r.prrelid IN (SELECT pg_catalog.pg_partition_ancestors($2))))
 				OR NOT p.puballtables AND $3
 			FROM pg_catalog.pg_publication p WHERE p.pubname = $1`, s.cfg.Publication, oid, dropped).Scan(&named)
+		return named, err
 	})
-	return named, err
 }
 
-// queryCatalog runs a query on s.sql. It is no error if that finds no row.
-func (s *Stream) queryCatalog(ctx context.Context, query func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
-	defer cancel()
-	err := s.dial(ctx)
-	if err == nil {
-		err = query(ctx)
-	}
-	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		s.closeSQL()
-		return fmt.Errorf("query the catalog: %w", err)
-	}
-	return nil
+// queryCatalog is lookUp, but it is no error if the query finds no row.
+func queryCatalog[T any](ctx context.Context, s *Stream, query func(context.Context, *pgx.Conn) (T, error)) (T, error) {
+	return lookUp(ctx, s, "query the catalog", func(ctx context.Context, conn *pgx.Conn) (T, error) {
+		result, err := query(ctx, conn)
+		if errors.Is(err, pgx.ErrNoRows) {
+			err = nil
+		}
+		return result, err
+	})
 }

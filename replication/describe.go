@@ -2,24 +2,20 @@ package replication
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// describeTimeout bounds a look into the catalog: the stream stands meanwhile.
+// describeTimeout bounds a look into the catalog if the stream is stopping, or has no observer to report the wait to.
 const describeTimeout = 10 * time.Second
-
-// restedTimeout bounds the first try, on a connection that may have died of idleness.
-const restedTimeout = 2 * time.Second
-
-var errRested = errors.New("there is no connection")
 
 // Describe completes a Relation with what pgoutput does not send: which columns
 // are NOT NULL or in the primary key, their defaults, and types that are not
@@ -27,33 +23,71 @@ var errRested = errors.New("there is no connection")
 // than the rows; a column or table that is gone keeps its zero values. It must be
 // called from the Stream's goroutine.
 func (s *Stream) Describe(ctx context.Context, rel *schema.Relation) error {
-	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
-	defer cancel()
-	err := errRested
-	if s.sql != nil {
-		first, cancel := context.WithTimeout(ctx, restedTimeout)
-		err = s.describe(first, rel)
-		cancel()
+	original := *rel // the query may outlive this call, so it works on a copy
+	original.Columns = slices.Clone(rel.Columns)
+	columns, err := lookUp(ctx, s, "look up the columns of "+rel.String(), func(ctx context.Context, conn *pgx.Conn) ([]schema.Column, error) {
+		described := original
+		described.Columns = slices.Clone(original.Columns)
+		err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) error {
+			if err := describeColumns(ctx, conn, &described); err != nil {
+				return err
+			}
+			return NewTypes(conn).Describe(ctx, &described)
+		})
+		return described.Columns, err
+	})
+	if err == nil {
+		copy(rel.Columns, columns)
 	}
-	if err != nil && ctx.Err() == nil {
-		s.closeSQL()
-		err = s.describe(ctx, rel)
-	}
-	if err != nil {
-		s.closeSQL()
-		return fmt.Errorf("look up the columns of %s: %w", rel, err)
-	}
-	return nil
+	return err
 }
 
-func (s *Stream) describe(ctx context.Context, rel *schema.Relation) error {
-	if err := s.dial(ctx); err != nil {
-		return err
+// lookUp runs a query without which the next row cannot be passed on.
+func lookUp[T any](ctx context.Context, s *Stream, what string, query func(context.Context, *pgx.Conn) (T, error)) (result T, _ error) {
+	err, ended := errUnanswered, false
+	var retryAt time.Time
+	finish := func(value T, queryErr error) {
+		result, err, retryAt = value, queryErr, time.Now().Add(retryInterval)
+		ended = err == nil || s.observed == nil || !mayPass(err)
 	}
-	if err := describeColumns(ctx, s.sql, rel); err != nil {
-		return err
+	for began := time.Now(); !ended; {
+		if s.sql.idle() && time.Now().After(retryAt) {
+			startQuery(s.sql, query, finish)
+		}
+		if s.sql.await(ctx, tickEvery); ended {
+			break
+		}
+		if err := s.keepWaiting(ctx, time.Since(began), fmt.Errorf("%s: %w", what, err)); err != nil {
+			return result, err
+		}
 	}
-	return NewTypes(s.sql).Describe(ctx, rel)
+	if err != nil {
+		return result, fmt.Errorf("%s: %w", what, err)
+	}
+	return result, nil
+}
+
+// mayPass reports whether a query can succeed later in the same session.
+func mayPass(err error) bool {
+	return ClassOf(err) == Transient && Reason(err) != "standby" && !shuttingDown(err)
+}
+
+// keepWaiting returns an error if a lookup must be given up. Ending the session would not make a slow or full
+// server respond, and would duplicate events. So an observed stream waits without limit, and reports the reason.
+func (s *Stream) keepWaiting(ctx context.Context, waited time.Duration, reason error) error {
+	limited := s.observed == nil || s.stop.Err() != nil
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w: %w", reason, context.Cause(ctx))
+	case limited && waited >= describeTimeout:
+		return fmt.Errorf("%w: %w", reason, context.DeadlineExceeded)
+	case s.observed == nil:
+		return nil
+	case waited >= visibility.StallLimit:
+		s.reportHold(s.dec.begin.CommitTime, reason)
+	}
+	s.observed.Flush()
+	return s.tickWhilePaused(s.observed)
 }
 
 // describeColumns completes the columns that rel has.

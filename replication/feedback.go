@@ -15,12 +15,12 @@ const writeTimeout = 5 * time.Second
 
 // feedback writes the standby status updates of a connection that streams. A goroutine repeats
 // the last one while the owner sends none, so that nothing the owner waits for can run into
-// wal_sender_timeout. Each repetition requests a response.
+// wal_sender_timeout. Each repetition requests a response, and each update renews the lease.
 //
 // It writes past pgconn, which must not be shared.
 type feedback struct {
 	conn      net.Conn
-	delivered func() bool // reports whether TCP has acknowledged all that was written
+	lease     *lease
 	cancel    context.CancelFunc
 	repeating sync.WaitGroup
 
@@ -28,14 +28,13 @@ type feedback struct {
 	received  pglogrepl.LSN
 	confirmed pglogrepl.LSN // the server ignores zero
 	sentAt    time.Time
-	ackedAt   time.Time // when the last update was sent that is known to have reached the peer
-	err       error     // of the first write that failed
+	err       error // of the first write that failed
 	buf       []byte
 }
 
-func startFeedback(conn net.Conn, delivered func() bool, interval time.Duration) *feedback {
+func startFeedback(conn net.Conn, lease *lease, interval time.Duration) *feedback {
 	ctx, cancel := context.WithCancel(context.Background())
-	f := &feedback{conn: conn, delivered: delivered, cancel: cancel, sentAt: time.Now()}
+	f := &feedback{conn: conn, lease: lease, cancel: cancel, sentAt: time.Now()}
 	f.repeating.Go(func() {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
@@ -82,28 +81,12 @@ func (f *feedback) failure() error {
 	return f.err
 }
 
-// acknowledged returns when the last update was sent that the peer's TCP has acknowledged. The
-// peer may be a proxy, so only an old result is a proof: that updates do not arrive.
-func (f *feedback) acknowledged() time.Time {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.noteAcknowledged()
-	return f.ackedAt
-}
-
-func (f *feedback) noteAcknowledged() {
-	if f.delivered() {
-		f.ackedAt = f.sentAt
-	}
-}
-
 // write sends one update in a CopyData message. The caller holds the lock.
 func (f *feedback) write(ping bool) {
 	if f.err != nil {
 		return
 	}
 	const length = 4 + 1 + 4*8 + 1
-	f.noteAcknowledged()
 	f.sentAt = time.Now()
 	b := append(f.buf[:0], 'd', 0, 0, 0, length, pglogrepl.StandbyStatusUpdateByteID)
 	b = binary.BigEndian.AppendUint64(b, uint64(f.received))  // written
@@ -114,7 +97,11 @@ func (f *feedback) write(ping bool) {
 	if ping {
 		f.buf[len(b)] = 1
 	}
-	if f.err = f.conn.SetWriteDeadline(f.sentAt.Add(writeTimeout)); f.err == nil {
-		_, f.err = f.conn.Write(f.buf)
-	}
+	f.err = f.lease.send(func() error {
+		if err := f.conn.SetWriteDeadline(f.sentAt.Add(writeTimeout)); err != nil {
+			return err
+		}
+		_, err := f.conn.Write(f.buf)
+		return err
+	})
 }

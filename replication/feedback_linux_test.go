@@ -35,22 +35,24 @@ func TestFeedbackKnowsUnacknowledgedUpdates(t *testing.T) {
 	if _, err := w.Write(make([]byte, filler)); err != nil {
 		t.Fatal(err)
 	}
-	if w.delivered() {
+	if w.acknowledged() == filler {
 		t.Skip("this kernel does not report its send queue")
 	}
-	f := startFeedback(w, w.delivered, time.Hour)
+	l := newLease(w, senderTimeout, time.Now())
+	var until time.Time
+	l.observe(func(reported time.Time) { until = reported })
+	f, first := startFeedback(w, l, time.Hour), until
 	defer f.stop()
-	before := time.Now()
-	if err := f.send(1, 1); err != nil || f.acknowledged().After(before) {
-		t.Fatalf("the update counts as acknowledged, or failed: %v", err)
+	if err := errors.Join(f.send(1, 1), f.send(1, 1)); err != nil || until.After(first) || l.silence() == 0 {
+		t.Fatalf("an update counts as acknowledged, or failed: %v", err)
 	}
 	if _, err := io.CopyN(io.Discard, peer, filler); err != nil {
 		t.Fatal(err)
 	}
-	wait.Until(t, time.Minute, "the update is acknowledged", func(context.Context) error {
-		if !f.acknowledged().After(before) {
-			return errors.New("not yet")
+	wait.Until(t, time.Minute, "an acknowledged update renews the lease", func(context.Context) error {
+		if err := f.send(1, 1); err != nil || until.After(first) {
+			return err
 		}
-		return nil
+		return errors.New("not yet")
 	})
 }

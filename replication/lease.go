@@ -1,6 +1,9 @@
 package replication
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 const (
 	// senderTimeout is the wal_sender_timeout of a stream, and so the time until a standby relay can
@@ -10,130 +13,132 @@ const (
 	maxLeaseTimeout = 30 * time.Second
 )
 
-// lease computes how long the slot is certain to stay with this session. The server ends the
-// session wal_sender_timeout after the last status update that it received, and does not
-// acknowledge updates. So the lease rests on two indirect proofs:
-//
-//   - A message. A walsender that has had no update for half of the timeout requests one, so a
-//     message leaves the other half, unless a request follows it at once: a walsender that was delayed
-//     sends first. It counts from when it was sent, because it may have spent a long time in buffers.
-//   - A probe, over the SQL connection, which finds that the walsender is still there. It shows
-//     that the network works, and updates are sent ten times per timeout. That is for a reader
-//     under backpressure and for a busy walsender, when no new message can be expected.
-type lease struct {
-	timeout time.Duration
-	clock   serverClock
-
-	provenAt time.Time
-	until    time.Time
-	revoked  bool // the session is known to be over
-
-	sent        uint64    // server time of the latest message that is a proof
-	sentBefore  uint64    // of the one before it
-	counted     uint64    // the one of them that the lease last included
-	requested   bool      // the server has requested an update, and nothing shows that it got one
-	interrupted bool      // the last probe failed
-	trustedFrom time.Time // earlier probes prove nothing
-}
-
-// The shares of the timeout, in percent. Each leaves a margin for the producer to stop.
-const (
-	messageShare = 45
-	probeShare   = 60
-	ackShare     = 90 // bounds a probe's lease, from the last update that TCP has acknowledged
-	staleShare   = 20 // without a newer proof, a probe is due
-	updateShare  = 10 // between status updates
-)
-
-// newLease returns the lease of a stream that is started after the clock was read.
-func newLease(timeout time.Duration, clock serverClock) lease {
+// leaseTimeout is the server's timeout, as far as the lease relies on it.
+func leaseTimeout(timeout time.Duration) time.Duration {
 	if timeout <= 0 || timeout > maxLeaseTimeout {
-		timeout = maxLeaseTimeout
+		return maxLeaseTimeout
 	}
-	l := lease{timeout: timeout, clock: clock}
-	l.renew(clock.local, probeShare)
-	return l
+	return timeout
 }
 
-func (l *lease) share(percent int) time.Duration { return l.timeout * time.Duration(percent) / 100 }
+// lease is the time during which no other relay can hold the slot. Sending after it could put old
+// events behind those of a successor.
+//
+// The server ends the session wal_sender_timeout after the last status update that it received. So the
+// lease lasts 70% of that timeout from the last update that the peer's TCP has acknowledged, which leaves
+// the producer time to stop. It needs neither the reader nor an SQL connection, so a busy database cannot expire it.
+//
+// A proxy acknowledges too, even if it has lost the server, and some systems do not report acknowledgements.
+// But the server responds to the updates, so the lease also ends once the reader has waited that long for a
+// message. A paused reader receives no messages, and relies on the acknowledgements alone.
+//
+// It is safe for concurrent use.
+type lease struct {
+	wire    *wire
+	timeout time.Duration // wal_sender_timeout
 
-func (l *lease) renew(at time.Time, percent int) {
-	if at.After(l.provenAt) {
-		l.provenAt = at
-	}
-	if until := at.Add(l.share(percent)); until.After(l.until) && !l.revoked {
-		l.until = until
-	}
+	mu          sync.Mutex
+	report      func(until time.Time)
+	ackedAt     time.Time // when the last acknowledged update was sent
+	pending     update    // the one whose acknowledgement is awaited next
+	requestedAt time.Time // when the server reported that updates are missing; zero if it has had one since
+	revoked     bool
 }
 
-// data notes a message with decoded WAL. It is on the hot path, so settle does the work.
-func (l *lease) data(sent uint64) {
-	if !l.requested {
-		l.sentBefore, l.sent = l.sent, sent
-	}
+// update is a status update that was written.
+type update struct {
+	sentAt time.Time
+	end    int64 // the bytes that were written to the wire up to its end
 }
 
-// keepalive notes a keepalive. After a request, the server sends the next one only once it has an update.
-func (l *lease) keepalive(sent uint64, requested bool) {
-	l.requested = requested
-	l.data(sent)
-	if !requested {
-		return
-	}
-	if limit := l.clock.toLocal(l.sentBefore).Add(l.share(messageShare)); limit.Before(l.until) {
-		l.until = limit
-	}
+// newLease returns the lease of a stream that was requested at the given time.
+func newLease(w *wire, timeout time.Duration, started time.Time) *lease {
+	return &lease{wire: w, timeout: timeout, report: func(time.Time) {}, ackedAt: started, pending: update{sentAt: started}}
 }
 
-// settle counts the messages that have arrived. A paused reader does not know whether a request follows the last one.
-func (l *lease) settle(now time.Time, paused bool) {
-	sent := l.sent
-	if paused {
-		sent = l.sentBefore
-	}
-	if l.requested || sent == l.counted {
-		return
-	}
-	at := l.clock.toLocal(sent)
-	if at.After(now) {
-		at = now
-	}
-	l.counted = sent
-	l.renew(at, messageShare)
+// change applies a change, and reports the lease that results.
+func (l *lease) change(apply func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	apply()
+	l.report(l.until())
 }
 
-func (l *lease) stale(now time.Time) bool { return now.Sub(l.provenAt) >= l.share(staleShare) }
-
-// probed counts a successful probe that began at the given time. After a long interruption, the
-// updates may still be in TCP's retransmission backoff, and the walsender about to time out. Only
-// its survival for a whole timeout rules that out. The replication connection can also fail alone,
-// so the probe counts for less if the last acknowledged update is old.
-func (l *lease) probed(at, acknowledged time.Time) {
-	if l.interrupted && at.After(l.until) {
-		l.trustedFrom = at.Add(l.timeout)
+func (l *lease) until() time.Time {
+	if l.revoked {
+		return time.Time{}
 	}
-	l.interrupted = false
-	if at.Before(l.trustedFrom) {
-		return
+	contact := l.ackedAt
+	if since, waiting := l.wire.waitingSince(); waiting && since.Before(contact) {
+		contact = since
 	}
-	if latest := acknowledged.Add(l.share(ackShare - probeShare)); latest.Before(at) {
-		at = latest
+	// The server requests an update after half of the timeout without one. Its messages go on until the
+	// other half has passed, so only a later contact shows that it has kept the session.
+	if l.timeout > 0 && !l.requestedAt.IsZero() && contact.Sub(l.requestedAt) < l.timeout*6/10 {
+		return l.requestedAt.Add(l.timeout * 3 / 10)
 	}
-	l.renew(at, probeShare)
+	return contact.Add(leaseTimeout(l.timeout) * 7 / 10)
 }
 
-func (l *lease) revoke() { l.revoked, l.until = true, time.Time{} }
+// observe reports the lease now, and after each change.
+func (l *lease) observe(report func(until time.Time)) { l.change(func() { l.report = report }) }
 
-// serverClock relates the server's clock to this process's monotonic one.
-type serverClock struct {
-	local  time.Time // just before the server read its clock
-	server time.Time
+// refresh reports the lease again, which a message may have restored.
+func (l *lease) refresh() { l.change(func() {}) }
+
+// revoke ends the lease for good.
+func (l *lease) revoke() { l.change(func() { l.revoked = true }) }
+
+// requested notes when the server has asked for an update. The zero time means that it has received one.
+func (l *lease) requested(at time.Time) { l.change(func() { l.requestedAt = at }) }
+
+// send writes a status update, and counts the earlier one that is acknowledged by now. A reset
+// also empties the send queue, so that counts only if this write succeeds.
+func (l *lease) send(write func() error) error {
+	acknowledged, sentAt := l.wire.acknowledged(), time.Now()
+	if err := write(); err != nil {
+		l.revoke()
+		return err
+	}
+	l.change(func() {
+		if acknowledged >= l.pending.end {
+			l.ackedAt, l.pending = l.pending.sentAt, update{sentAt: sentAt, end: l.wire.written.Load()}
+		}
+	})
+	return nil
 }
 
-// toLocal converts a timestamp of the protocol. The result is early rather than late.
-func (c serverClock) toLocal(sent uint64) time.Time {
-	return c.local.Add(time.UnixMicro(int64(sent) + postgresEpoch).Sub(c.server))
+// silence returns how long the peer has owed a message or an acknowledgement. A pause of the reader does not count.
+func (l *lease) silence() (silent time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.wire.acknowledged() < l.pending.end {
+		silent = time.Since(l.pending.sentAt)
+	}
+	if since, waiting := l.wire.waitingSince(); waiting {
+		silent = max(silent, time.Since(since))
+	}
+	return silent
 }
 
-// since returns how long ago the server's clock showed t.
-func (c serverClock) since(t time.Time) time.Duration { return c.server.Sub(t) + time.Since(c.local) }
+// lastContact returns when the last message arrived or, while the reader is paused, the last update was acknowledged.
+func (l *lease) lastContact() time.Time {
+	if since, waiting := l.wire.waitingSince(); waiting {
+		return since
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if last := l.wire.lastData(); last.After(l.ackedAt) {
+		return last
+	}
+	return l.ackedAt
+}
+
+// stopWaiting is for a reader that will read no further, but may still send its queue. It does not restore a lease that has expired.
+func (l *lease) stopWaiting() {
+	l.change(func() {
+		if time.Now().Before(l.until()) {
+			l.wire.waiting.Store(nil)
+		}
+	})
+}

@@ -1,84 +1,97 @@
 package replication
 
 import (
+	"context"
+	"errors"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
-func TestLeaseProofs(t *testing.T) {
-	t.Parallel()
-	began := time.Now()
-	clock := serverClock{local: began, server: began.Add(-time.Hour).Truncate(time.Microsecond)}
-	at := func(seconds int) time.Time { return began.Add(time.Duration(seconds) * time.Second) }
-	stamp := func(seconds int) uint64 { return uint64(clock.server.UnixMicro() + int64(seconds)*1e6 - postgresEpoch) }
-	tests := []struct {
-		name   string
-		events func(*lease)
-		want   float64 // seconds until the end, by 30 s
-	}{
-		{"a message counts from when it was sent", func(l *lease) { l.data(stamp(5)) }, 9.5},
-		{"but not from the future", func(l *lease) { l.data(stamp(3600)) }, 34.5},
-		{"nothing counts after a request", func(l *lease) {
-			l.data(stamp(1))
-			l.data(stamp(1))
-			l.keepalive(stamp(5), true)
-			l.data(stamp(9))
-		}, 5.5},
-		{"nor does the message just before it", func(l *lease) {
-			l.data(stamp(3))
-			l.keepalive(stamp(9), false)
-			l.settle(at(9), false)
-			l.keepalive(stamp(9), true)
-		}, 7.5},
-		{"until the request is answered", func(l *lease) {
-			l.keepalive(stamp(5), true)
-			l.keepalive(stamp(9), false)
-		}, 13.5},
-		{"a request cuts a probe's lease short", func(l *lease) {
-			l.data(stamp(4))
-			l.data(stamp(4))
-			l.probed(at(5), at(5))
-			l.keepalive(stamp(5), true)
-		}, 8.5},
-		{"a probe while the updates are not acknowledged", func(l *lease) { l.probed(at(8), at(1)) }, 10},
-		{"a probe after a short interruption", func(l *lease) {
-			l.interrupted = true
-			l.probed(at(5), at(5))
-		}, 11},
-		{"probes after a long one", func(l *lease) {
-			l.interrupted = true
-			l.probed(at(8), at(8))
-			l.probed(at(17), at(17))
-		}, 6},
-		{"until the walsender has survived a timeout", func(l *lease) {
-			l.interrupted = true
-			l.probed(at(8), at(8))
-			l.probed(at(18), at(18))
-		}, 24},
-	}
-	for _, test := range tests {
-		l := newLease(senderTimeout, clock)
-		test.events(&l)
-		l.settle(at(30), false)
-		if got := l.until.Sub(began).Seconds(); got != test.want {
-			t.Errorf("%s: the lease ends after %v s, want %v s", test.name, got, test.want)
+// peer is a TCP connection whose send queue the test controls.
+type peer struct {
+	net.Conn
+	queued int
+}
+
+func (p *peer) Write(b []byte) (int, error) {
+	p.queued += len(b)
+	return len(b), nil
+}
+
+func (p *peer) RemoteAddr() net.Addr { return new(net.TCPAddr) }
+func (p *peer) unacknowledged() int  { return p.queued }
+
+// leaseRig sends an update of one byte each second.
+type leaseRig struct {
+	*lease
+	peer *peer
+}
+
+// run lets seconds pass. The peer has acknowledged all but the last behind updates before each new one; -1 is none.
+func (r leaseRig) run(seconds, behind int) {
+	for range seconds {
+		<-time.After(time.Second)
+		if behind >= 0 {
+			r.peer.queued = min(r.peer.queued, behind)
 		}
+		r.send(func() error { //nolint:errcheck // it cannot fail
+			_, err := r.wire.Write([]byte{0})
+			return err
+		})
 	}
 }
 
-func TestPausedReaderDoesNotCountItsLastMessage(t *testing.T) {
+func (r leaseRig) awaitMessage() { r.wire.waiting.Store(new(time.Now())) }
+
+func (r leaseRig) hideSendQueue() { r.wire.Conn = struct{ net.Conn }{r.peer} }
+
+func TestLease(t *testing.T) {
 	t.Parallel()
-	began := time.Now()
-	l := newLease(senderTimeout, serverClock{local: began, server: time.UnixMicro(postgresEpoch)})
-	l.data(3e6)
-	l.data(9e6)
-	l.settle(began.Add(10*time.Second), true)
-	if got, want := l.until.Sub(began), 7500*time.Millisecond; got != want {
-		t.Errorf("the lease ends after %s, want %s", got, want)
+	const revoked = -1
+	for name, test := range map[string]struct {
+		events func(leaseRig)
+		want   int // the second at which the lease ends
+	}{
+		"at the start":                        {func(leaseRig) {}, 7},
+		"a paused reader needs no message":    {func(r leaseRig) { r.run(60, 0) }, 66},
+		"a partition":                         {func(r leaseRig) { r.run(5, 0); r.run(20, -1) }, 11},
+		"a partition that heals":              {func(r leaseRig) { r.run(8, -1); r.run(2, 0) }, 16},
+		"a round trip above the interval":     {func(r leaseRig) { r.run(61, 1) }, 66},
+		"a waiting reader behind a proxy":     {func(r leaseRig) { r.run(5, 0); r.awaitMessage(); r.run(20, 0) }, 12},
+		"messages without a send queue":       {func(r leaseRig) { r.hideSendQueue(); r.run(20, -1); r.awaitMessage() }, 26},
+		"silence without a send queue":        {func(r leaseRig) { r.hideSendQueue(); r.awaitMessage(); r.run(20, -1) }, 7},
+		"the server misses updates":           {func(r leaseRig) { r.run(5, 0); r.requested(time.Now()); r.run(5, 0) }, 8},
+		"the session outlives that request":   {func(r leaseRig) { r.requested(time.Now()); r.run(7, 0) }, 13},
+		"a stopped reader may send its queue": {func(r leaseRig) { r.awaitMessage(); r.run(1, 0); r.stopWaiting(); r.run(19, 0) }, 26},
+		"a stop restores no lease":            {func(r leaseRig) { r.awaitMessage(); r.run(8, 0); r.stopWaiting(); r.run(2, 0) }, 7},
+		"a reset empties the send queue": {func(r leaseRig) {
+			r.run(5, -1)
+			r.peer.queued = 0
+			r.send(func() error { return net.ErrClosed }) //nolint:errcheck // that is the error
+		}, revoked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began, conn := time.Now(), new(peer)
+				r := leaseRig{newLease(&wire{Conn: conn}, senderTimeout, began), conn}
+				var got, want time.Time
+				r.observe(func(until time.Time) { got = until })
+				test.events(r)
+				if test.want != revoked {
+					want = began.Add(time.Duration(test.want) * time.Second)
+				}
+				if !got.Equal(want) {
+					t.Errorf("the lease ends after %s, want %ds", got.Sub(began), test.want)
+				}
+			})
+		})
 	}
 }
 
@@ -122,14 +135,31 @@ func TestSenderTimeoutRespectsTheUser(t *testing.T) {
 	}
 }
 
-func TestWaitingForTheNextRejectionIsNoInterruption(t *testing.T) {
+func TestProbeSeesAnIdleWalsenderDespiteADefaultRole(t *testing.T) {
 	t.Parallel()
-	for age, want := range map[time.Duration]bool{0: false, time.Minute: true} {
-		rejectedAt := time.Now().Add(-age)
-		s := &Stream{wire: new(wire), interval: time.Minute / 2, contact: contact{paused: true}, redial: redial{rejectedAt: rejectedAt, failedAt: rejectedAt}}
-		s.wire.touch(rejectedAt) // an earlier probe has counted it
-		if s.probeFailed(); s.lease.interrupted != want {
-			t.Errorf("%s after a rejection, the probes count as interrupted: %t", age, s.lease.interrupted)
+	db := pgtest.NewDB(t)
+	db.Exec(t, `CREATE ROLE `+db.Name+`_owner REPLICATION; CREATE ROLE `+db.Name+` LOGIN REPLICATION IN ROLE `+db.Name+`_owner;
+		ALTER ROLE `+db.Name+` SET role = `+db.Name+`_owner`)
+	cfg := &Config{Connect: func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(db.DSN + "&user=" + db.Name) }}
+	link, err := Connect(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer link.Close()
+	conn, err := cfg.Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer CloseSQL(conn) //nolint:errcheck // the test is over
+	wait.Until(t, 20*time.Second, "the walsender is idle", func(ctx context.Context) error {
+		row, err := onlyRow(conn.PgConn().Exec(ctx, probeSQL("none", link.PID())).ReadAll())
+		if err == nil && string(row[len(row)-1]) != "f" {
+			err = errors.New("it counts as busy")
 		}
+		return err
+	})
+	var role string
+	if err := conn.QueryRow(t.Context(), `SELECT current_user`).Scan(&role); err != nil || role != db.Name+"_owner" {
+		t.Errorf("after the probe, the role is %s: %v", role, err)
 	}
 }

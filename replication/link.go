@@ -25,7 +25,7 @@ type Link struct {
 
 	// Set by Start.
 	walsender walsender
-	lease     lease
+	lease     *lease
 	feedback  *feedback
 }
 
@@ -78,13 +78,13 @@ func (l *Link) Start(ctx context.Context, from pglogrepl.LSN) error {
 	if err != nil {
 		return fmt.Errorf("start replication on slot %q: %w", l.cfg.Slot, err)
 	}
-	l.lease = newLease(l.walsender.timeout, l.walsender.server.clock)
-	l.feedback = startFeedback(l.conn.Conn(), l.wire.delivered, l.statusInterval())
+	l.lease = newLease(l.wire, l.walsender.timeout, l.walsender.server.clock.local)
+	l.feedback = startFeedback(l.conn.Conn(), l.lease, l.statusInterval())
 	return nil
 }
 
 func (l *Link) statusInterval() time.Duration {
-	return max(time.Millisecond, min(l.cfg.StatusInterval, l.lease.share(updateShare), l.cfg.Silence/10))
+	return max(time.Millisecond, min(l.cfg.StatusInterval, leaseTimeout(l.walsender.timeout)/10, l.cfg.Silence/10))
 }
 
 // Stream hands the Link over to a Stream, once it is started. start is where the slot
@@ -105,10 +105,10 @@ func (l *Link) Stream(sql *pgx.Conn, start Position, _ time.Duration, standbyBeh
 		slot:          l.cfg.Slot,
 		interval:      l.statusInterval(),
 		start:         start,
-		sql:           sql,
+		sql:           newSideConn(sql, l.cfg.Dial, l.walsender.server),
 		server:        l.walsender.server,
 		gate:          gate{function: l.walsender.snapshotOID},
-		contact:       contact{probeSQL: probeSQL(l.cfg.Slot, l.pid), probedAt: l.walsender.server.clock.local, paused: true},
+		contact:       contact{probeSQL: probeSQL(l.cfg.Slot, l.pid), probedAt: l.walsender.server.clock.local},
 		lease:         l.lease,
 		ledger:        ledger{confirmed: start.Last},
 		received:      start.Confirmed,

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 )
 
@@ -16,6 +18,15 @@ type serverState struct {
 	clock    serverClock
 	standbys visibility.Standbys
 }
+
+// serverClock relates the server's clock to this process's monotonic one.
+type serverClock struct {
+	local  time.Time // just before the server read its clock
+	server time.Time
+}
+
+// since returns how long ago the server's clock showed t.
+func (c serverClock) since(t time.Time) time.Duration { return c.server.Sub(t) + time.Since(c.local) }
 
 // serverStateSQL has the first columns of a query. Their text depends on no setting.
 const serverStateSQL = `extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text,
@@ -68,21 +79,27 @@ func (l *Link) configureWalsender(ctx context.Context) (walsender, error) {
 var errOtherServer = errors.New("the SQL connection reaches another server than the replication connection; " +
 	"use an address that always leads to the same one")
 
-// queryServer runs a query that begins with serverStateSQL, and returns its further columns.
-func (s *Stream) queryServer(ctx context.Context, sql string) ([][]byte, error) {
-	row, began, err := s.queryRow(ctx, sql)
+// serverRow is the result of a query that begins with serverStateSQL.
+type serverRow struct {
+	state serverState
+	rest  [][]byte // the further columns
+}
+
+// queryServer runs such a query, and closes the connection if it leads to another server.
+func (c *sideConn) queryServer(ctx context.Context, conn *pgx.Conn, sql string) (serverRow, error) {
+	began := time.Now()
+	row, err := queryRow(ctx, conn, sql)
 	if err != nil {
-		return nil, err
+		return serverRow{}, err
 	}
 	state, rest, err := parseServerState(row, began)
 	if err != nil {
-		return nil, err
+		return serverRow{}, err
 	}
-	if state.started != s.server.started {
-		s.closeSQL()
-		s.redial.failed(errOtherServer)
-		return nil, errOtherServer
+	if state.started != c.started {
+		CloseSQL(conn) //nolint:errcheck // the next one may reach the right server
+		return serverRow{}, errOtherServer
 	}
-	s.server, s.lease.clock, s.sameServer = state, state.clock, s.sql
-	return rest, nil
+	c.sameServer = conn
+	return serverRow{state: state, rest: rest}, nil
 }

@@ -1,10 +1,8 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,172 +11,91 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
-// A Stream has one SQL connection beside the replication connection, for Describe, the visibility
-// check and the probes. The stream is not read during a query, so a lost connection is replaced
-// in the background.
+// sideConn is a Stream's SQL connection, for Describe, the visibility check and the probes. It runs one
+// query at a time in another goroutine, so the reader can stop waiting for a slow query without canceling
+// it, which would close the connection.
+type sideConn struct {
+	ctx    context.Context // ends with the Stream
+	cancel context.CancelFunc
+	result chan func() // receives the last step of the running query; nil if there is none
+	began  time.Time   // when that query began
 
-const (
-	// queryTimeout is shorter than what is left of the lease, which only the reader can renew.
-	queryTimeout = 3 * time.Second
-	// redialWait is how long a query waits for the first attempt to replace the connection.
-	redialWait = 2 * time.Second
-	// redialInterval separates further attempts.
-	redialInterval = time.Second
-)
-
-var errConnecting = errors.New("timed out connecting to PostgreSQL")
-
-// redial is the state of replacing the SQL connection.
-type redial struct {
-	result   chan dialResult // nil unless an attempt is running
-	cancel   context.CancelFunc
-	err      error // why there has been no connection since failedAt
-	failedAt time.Time
-	// rejectedAt is when the last attempt began, if PostgreSQL itself rejected it.
-	rejectedAt time.Time
+	// These belong to the goroutine of the running query.
+	conn       pgsession.Persistent
+	started    string    // identifies the stream's server; see serverState
+	sameServer *pgx.Conn // the last connection that was found to reach that server
 }
 
-type dialResult struct {
-	conn  *pgx.Conn
-	err   error
-	began time.Time
-}
+// retryInterval separates the attempts of a query that fails.
+const retryInterval = time.Second
 
-// rejected reports whether the server has no room for the connection, or does not accept the login.
-// PgBouncer uses another class when it cannot reach the server.
-func (r dialResult) rejected() bool {
-	const insufficientResources, invalidAuthorization = "53", "28"
-	pg, ok := errors.AsType[*pgconn.PgError](r.err)
-	return ok && (strings.HasPrefix(pg.Code, insufficientResources) || strings.HasPrefix(pg.Code, invalidAuthorization))
-}
+var errUnanswered = errors.New("PostgreSQL has not responded to the query yet; it may be overloaded, or a pooler may have no free connection")
 
-func (r *redial) failed(err error) { r.err, r.failedAt = err, time.Now() }
-
-func (s *Stream) startDial() {
-	if s.redial.result != nil {
-		return
-	}
+func newSideConn(conn *pgx.Conn, dial pgsession.Dialer, server serverState) *sideConn {
 	ctx, cancel := context.WithCancel(context.Background())
-	result := make(chan dialResult, 1)
-	s.redial.result, s.redial.cancel = result, cancel
+	return &sideConn{ctx: ctx, cancel: cancel, conn: pgsession.Persistent{Dial: dial, Conn: conn}, started: server.started}
+}
+
+// startQuery must be called only while no query runs. The reader calls finish later, from collect or await.
+func startQuery[T any](c *sideConn, query func(context.Context, *pgx.Conn) (T, error), finish func(T, error)) {
+	result := make(chan func(), 1)
+	c.result, c.began = result, time.Now()
 	go func() {
-		began := time.Now()
-		conn, err := s.cfg.Dial(ctx)
-		result <- dialResult{conn: conn, err: err, began: began}
+		var value T
+		err := c.conn.Do(c.ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+			value, err = query(ctx, conn)
+			return err
+		})
+		result <- func() { finish(value, err) }
 	}()
 }
 
-func (s *Stream) finishDial(r dialResult) error {
-	s.redial.cancel()
-	s.sql, s.redial = r.conn, redial{err: r.err, failedAt: time.Now()}
-	if r.rejected() {
-		s.redial.rejectedAt = r.began
-	}
-	return r.err
-}
+// idle reports whether a query may be started.
+func (c *sideConn) idle() bool { return c.result == nil }
 
-// dial waits until there is a connection, or an attempt has failed.
-func (s *Stream) dial(ctx context.Context) error {
-	if s.sql != nil {
-		return nil
-	}
-	s.startDial()
+// collect finishes a query that has ended, and reports whether the connection is free.
+func (c *sideConn) collect() (free bool) {
 	select {
-	case r := <-s.redial.result:
-		return s.finishDial(r)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// dialBriefly is dial, but waits only briefly, and not at all while the server is known to be unavailable.
-func (s *Stream) dialBriefly(ctx context.Context) error {
-	if s.redial.err == nil {
-		ctx, cancel := context.WithTimeout(ctx, redialWait)
-		defer cancel()
-		if s.dial(ctx) != nil {
-			s.redial.failed(cmp.Or(s.redial.err, errConnecting))
-		}
-		return s.redial.err
-	}
-	select {
-	case r := <-s.redial.result:
-		return s.finishDial(r)
+	case finish := <-c.result:
+		c.result = nil
+		finish()
 	default:
 	}
-	if time.Since(s.redial.failedAt) >= redialInterval {
-		s.startDial()
-	}
-	return s.redial.err
+	return c.idle()
 }
 
-// closeSQL does not wait, because closing a connection that has timed out takes seconds.
-func (s *Stream) closeSQL() {
-	if conn := s.sql; conn != nil {
-		s.sql = nil
-		s.closing.Go(func() { CloseSQL(conn) }) //nolint:errcheck // nothing depends on it
+// await is collect, but first waits until a query ends, ctx is done or the timeout has passed.
+func (c *sideConn) await(ctx context.Context, timeout time.Duration) (free bool) {
+	select {
+	case finish := <-c.result:
+		c.result = nil
+		finish()
+	case <-ctx.Done():
+	case <-time.After(timeout):
 	}
+	return c.collect()
 }
 
-// releaseSQL closes the connection, and ends an attempt to replace it.
-func (s *Stream) releaseSQL() {
-	if s.redial.result != nil {
-		s.redial.cancel()
-		s.finishDial(<-s.redial.result) //nolint:errcheck // it was canceled
+// close cancels the running query. It may be called more than once.
+func (c *sideConn) close() {
+	c.cancel()
+	if c.result != nil {
+		<-c.result
+		c.result = nil
 	}
-	s.closeSQL()
-	s.closing.Wait()
+	c.conn.Close()
 }
 
-// queryRow returns the only row of a query as text, and when the query began. If the connection
-// turns out to be closed, it retries once on a new one.
-func (s *Stream) queryRow(ctx context.Context, sql string) (row [][]byte, began time.Time, err error) {
-	for range 2 {
-		if s.sql == nil {
-			if err := s.dialBriefly(ctx); err != nil {
-				return nil, began, err
-			}
-		}
-		began = time.Now()
-		if row, err = s.execute(ctx, sql); err == nil || !s.sql.IsClosed() {
-			break
-		}
-		s.dropSQL(err)
+// queryRow returns the only row of a query as text.
+func queryRow(ctx context.Context, conn *pgx.Conn, sql string) ([][]byte, error) {
+	if !pgsession.Frequent(conn.PgConn(), sql) {
+		return onlyRow(conn.PgConn().Exec(ctx, sql).ReadAll())
 	}
-	return row, began, err
-}
-
-// call is pgsession.Call on the connection, which must exist.
-func (s *Stream) call(ctx context.Context, function uint32) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	result, err := pgsession.Call(ctx, s.sql.PgConn(), function)
-	if s.sql.IsClosed() {
-		s.dropSQL(err)
-	}
-	return result, err
-}
-
-// dropSQL discards a connection that an error has closed. After a timeout, the next query does not wait for a new one.
-func (s *Stream) dropSQL(err error) {
-	s.closeSQL()
-	if pgconn.Timeout(err) {
-		s.redial.failed(err)
-	}
-}
-
-func (s *Stream) execute(ctx context.Context, sql string) ([][]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	conn := s.sql.PgConn()
-	if !pgsession.Frequent(conn, sql) {
-		return onlyRow(conn.Exec(ctx, sql).ReadAll())
-	}
-	statement, err := s.sql.Prepare(ctx, sql, sql) // remembers what it has prepared
+	statement, err := conn.Prepare(ctx, sql, sql) // remembers what it has prepared
 	if err != nil {
 		return nil, err
 	}
-	result := conn.ExecPrepared(ctx, statement.Name, nil, nil, nil).Read()
+	result := conn.PgConn().ExecPrepared(ctx, statement.Name, nil, nil, nil).Read()
 	return onlyRow([]*pgconn.Result{result}, result.Err)
 }
 
@@ -190,4 +107,12 @@ func onlyRow(results []*pgconn.Result, err error) ([][]byte, error) {
 		return nil, errors.New("the query did not return exactly one row")
 	}
 	return results[0].Rows[0], nil
+}
+
+// shuttingDown reports that the server has rejected a connection because it is shutting down. It then
+// waits until the stream has confirmed everything, so a stream that needs a query in order to go on must end.
+func shuttingDown(err error) bool {
+	const cannotConnectNow = "57P03"
+	pg, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pg.Code == cannotConnectNow
 }

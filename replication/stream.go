@@ -22,11 +22,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -55,18 +53,17 @@ type Stream struct {
 	feedback      *feedback
 	standbyBehind func(slot, message string)
 	observer      streamwatch.Observer
+	observed      Handler         // the one that Run was given, if it is the observer
+	stop          context.Context // of that Run
 	slot          string
 	interval      time.Duration // between status updates
 	start         Position
 
-	sql        *pgx.Conn // nil after it was lost
-	sameServer *pgx.Conn // the last one that was found to reach the stream's server
-	closing    sync.WaitGroup
-	redial     redial
-	server     serverState
-	contact    contact
-	lease      lease
-	gate       gate
+	sql     *sideConn
+	server  serverState
+	contact contact
+	lease   *lease
+	gate    gate
 
 	dec      Decoder
 	ledger   ledger
@@ -80,8 +77,8 @@ type Stream struct {
 func (s *Stream) Position() Position { return s.start }
 
 // LastReceived is when the server last sent anything or, while the stream is not
-// being read, was found to have the session still.
-func (s *Stream) LastReceived() time.Time { return s.wire.lastData() }
+// being read, last acknowledged a status update.
+func (s *Stream) LastReceived() time.Time { return s.lease.lastContact() }
 
 // Run reads until stop is done and the last transaction is complete (nil), ctx
 // is done (its cause), the connection is lost, or the Handler returns an error.
@@ -91,11 +88,10 @@ func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
 		return errStoppedWhileHolding
 	}
 	if observer, ok := h.(streamwatch.Observer); ok {
-		s.observer = observer
+		s.observer, s.observed, s.stop = observer, h, stop
+		s.lease.observe(observer.Leased)
 	}
-	if err := s.checkContact(ctx); err != nil { // the stream may have been started long ago
-		return err
-	}
+	defer s.lease.stopWaiting()
 	s.wire.wait = h.Flush
 	defer func() { s.wire.wait = nil }()
 	// A blocked read ends when its deadline is moved into the past.
@@ -126,7 +122,7 @@ func (s *Stream) Run(ctx, stop context.Context, h Handler) error {
 				return err
 			}
 		}
-		if err := s.tick(ctx, h); err != nil {
+		if err := s.tick(h); err != nil {
 			return err
 		}
 	}
@@ -207,15 +203,9 @@ func (s *Stream) copyData(ctx, stop context.Context, data []byte, h Handler) err
 	case len(data) > xlogHeader && data[0] == pglogrepl.XLogDataByteID:
 		s.received = max(s.received, pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])))
 		s.dec.sent = binary.BigEndian.Uint64(data[17:])
-		s.lease.data(s.dec.sent)
 		return s.message(ctx, stop, data[xlogHeader:], h)
 	case len(data) == keepalive && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
-		reply := data[keepalive-1] != 0
-		s.lease.keepalive(binary.BigEndian.Uint64(data[9:]), reply)
-		if reply { // the lease may have become shorter
-			s.observer.Leased(s.lease.until)
-		}
-		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), reply, h)
+		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), data[keepalive-1] != 0, h)
 	}
 	return human("protocol", fmt.Errorf("read from slot %q: invalid replication protocol message of %d bytes after %s", s.slot, len(data), s.received))
 }
@@ -250,6 +240,11 @@ func (s *Stream) decode(msg []byte, h Handler) error {
 
 func (s *Stream) keepalive(end pglogrepl.LSN, reply bool, h Handler) error {
 	s.received = max(s.received, end)
+	if reply {
+		s.lease.requested(time.Now())
+	} else if s.server.standbys == "" { // only with synchronous standbys do keepalives go on while a request is open
+		s.lease.requested(time.Time{})
+	}
 	if len(s.gate.begin) == 0 { // otherwise the Handler does not know that a transaction is open
 		if err := h.Keepalive(end); err != nil {
 			return err
@@ -309,8 +304,8 @@ func overHole(slot string) string {
 
 // tick sends a status if the position moved, watches over the server, and lets the
 // Handler do what it does in time.
-func (s *Stream) tick(ctx context.Context, h Handler) error {
-	if err := s.checkContact(ctx); err != nil {
+func (s *Stream) tick(h Handler) error {
+	if err := s.checkContact(); err != nil {
 		return err
 	}
 	s.tickedAt = time.Now()
@@ -345,7 +340,7 @@ func (s *Stream) Wait(ctx context.Context, room <-chan struct{}, h Handler) erro
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
 	for {
-		if err := s.tickWhilePaused(ctx, h); err != nil {
+		if err := s.tickWhilePaused(h); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		select {
@@ -380,7 +375,7 @@ func (s *Stream) Finish(ctx context.Context, h Handler) error {
 
 // Close closes the connection. The server keeps what was confirmed.
 func (s *Stream) Close() error {
-	defer s.releaseSQL()
+	defer s.sql.close()
 	s.feedback.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

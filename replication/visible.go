@@ -1,10 +1,13 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
@@ -22,8 +25,11 @@ const (
 	// ownStandbyWait is how long after its commit a transaction is held if the relay may itself be
 	// the standby that it waits for. A real standby that can release it usually responds sooner.
 	ownStandbyWait = 100 * time.Millisecond
-	// checkRetryInterval separates the attempts of a check that fails.
-	checkRetryInterval = time.Second
+	// stateLifetime is how long checks go on without reading it at all.
+	stateLifetime = time.Second
+	// responseWait is how long the reader waits for a query before it treats the check as failed. The query
+	// goes on, and later transactions do not wait for it again.
+	responseWait = 400 * time.Millisecond
 	// snapshotLifetime keeps transaction ids from wrapping around while a snapshot is in use.
 	snapshotLifetime = time.Minute
 	// holdLinger keeps up the report of a hold between the transactions that a slow standby releases.
@@ -45,8 +51,9 @@ type gate struct {
 	abandoned bool   // Run was stopped while it held a message
 
 	snapshot  visibility.Snapshot
-	checkedAt time.Time
-	err       error     // of the check at that time
+	checkedAt time.Time // when the last check ended
+	takenAt   time.Time // when it began
+	err       error     // of that check
 	heldAt    time.Time // when a hold was last reported; zero once that report has ended
 	unchecked bool      // that is reported
 }
@@ -79,7 +86,7 @@ func (s *Stream) openEmpty(h Handler) error {
 func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handler) error {
 	h.Flush()
 	committed, began := time.UnixMicro(int64(t.Time)+postgresEpoch), time.Now()
-	for {
+	for !s.gate.snapshot.Ended(t.XID) {
 		err := s.takeSnapshot(ctx, time.Since(began) < quickCheckTime)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -87,7 +94,7 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 		if s.gate.snapshot.Ended(t.XID) {
 			return nil
 		}
-		waited := time.Since(began)
+		waited, unanswered := time.Since(began), errors.Is(err, errUnanswered)
 		age, standbys := max(waited, s.server.clock.since(committed)), s.server.standbys
 		switch own := standbys.Include(s.application); {
 		case err != nil && (standbys == "" || own):
@@ -99,6 +106,9 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 		case stop.Err() != nil:
 			s.gate.abandoned = true
 			return errStoppedWhileHolding
+		case shuttingDown(err):
+			return s.lost(cmp.Or(s.status(h.Confirmed()), fmt.Errorf("check whether transaction %d is visible: %w", t.XID, err)))
+		case unanswered && waited < visibility.StallLimit: // too early to report
 		case err != nil:
 			s.reportHold(committed, fmt.Errorf("cannot check whether transaction %d is still waiting for a synchronous standby "+
 				"(synchronous_standby_names = '%s'): %w", t.XID, standbys, err))
@@ -106,43 +116,58 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 			commit := fmt.Sprintf("the commit of transaction %d", t.XID)
 			s.reportHold(committed, &visibility.Stall{Commit: commit, Waited: age, Standbys: standbys})
 		}
-		s.wire.sleep(min(max(waited/2, minCheckInterval), maxCheckInterval))
-		if err := s.tickWhilePaused(ctx, h); err != nil {
+		if unanswered {
+			s.sql.await(ctx, maxCheckInterval)
+		} else {
+			s.wire.sleep(min(max(waited/2, minCheckInterval), maxCheckInterval))
+		}
+		if err := s.tickWhilePaused(h); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
-// takeSnapshot replaces the snapshot.
+// takeSnapshot replaces the snapshot, unless it returns an error. A snapshot that arrives after errUnanswered is still used.
 func (s *Stream) takeSnapshot(ctx context.Context, quick bool) error {
 	g := &s.gate
-	if g.err != nil && time.Since(g.checkedAt) < checkRetryInterval {
+	if !s.sql.collect() && !s.awaitResponse(ctx) { // to an earlier query
+		return errUnanswered
+	}
+	if g.err != nil && time.Since(g.checkedAt) < retryInterval {
 		return g.err
 	}
-	text, err := s.readSnapshot(ctx, quick)
-	if err == nil {
-		err = g.snapshot.Parse(text)
+	s.startCheck(quick && time.Since(s.server.clock.local) < stateLifetime)
+	if !s.awaitResponse(ctx) {
+		return errUnanswered
 	}
-	g.checkedAt, g.err = time.Now(), err
-	if err == nil && g.unchecked && !s.server.standbys.Include(s.application) {
+	if g.err == nil && g.unchecked && !s.server.standbys.Include(s.application) {
 		s.reportUnchecked(nil)
 	}
-	return err
+	return g.err
 }
 
-// readSnapshot returns the text of a snapshot. A quick check saves the server some work, but is possible only
-// on a connection that has its own backend, on a server that is known to be the stream's.
-func (s *Stream) readSnapshot(ctx context.Context, quick bool) ([]byte, error) {
-	if quick && s.sql != nil && s.sql == s.sameServer && pgsession.Direct(s.sql.PgConn()) {
-		if text, err := s.call(ctx, s.gate.function); err == nil {
-			return text, nil
+func (s *Stream) awaitResponse(ctx context.Context) bool {
+	return s.sql.await(ctx, responseWait-time.Since(s.sql.began))
+}
+
+// startCheck requests a snapshot. A quick check saves the server some work, but is possible only on a
+// connection that has its own backend, on a server that is known to be the stream's.
+func (s *Stream) startCheck(quick bool) {
+	g, known := &s.gate, s.server
+	startQuery(s.sql, func(ctx context.Context, conn *pgx.Conn) (serverRow, error) {
+		if quick && conn == s.sql.sameServer && pgsession.Direct(conn.PgConn()) {
+			if text, err := pgsession.Call(ctx, conn.PgConn(), g.function); err == nil || conn.IsClosed() {
+				return serverRow{state: known, rest: [][]byte{text}}, err
+			}
 		}
-	}
-	row, err := s.queryServer(ctx, serverSnapshotSQL)
-	if err != nil {
-		return nil, err
-	}
-	return row[0], nil
+		return s.sql.queryServer(ctx, conn, serverSnapshotSQL)
+	}, func(row serverRow, err error) {
+		if err == nil {
+			s.server, err = row.state, g.snapshot.Parse(row.rest[0])
+		}
+		g.takenAt, g.checkedAt, g.err = s.sql.began, time.Now(), err
+	})
 }
 
 func (s *Stream) reportHold(committed time.Time, reason error) {
@@ -158,7 +183,7 @@ func (s *Stream) reportUnchecked(reason error) {
 // tickGate ends what is outdated. During a hold, the Begin message is still pending.
 func (s *Stream) tickGate() {
 	g := &s.gate
-	if g.err != nil || time.Since(g.checkedAt) >= snapshotLifetime {
+	if g.err != nil || time.Since(g.takenAt) >= snapshotLifetime {
 		g.snapshot = visibility.Snapshot{}
 	}
 	if !g.heldAt.IsZero() && len(g.begin) == 0 && time.Since(g.heldAt) >= holdLinger {

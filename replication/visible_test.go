@@ -24,6 +24,7 @@ const testTimeout = time.Minute
 type observer struct {
 	collector
 	until     atomic.Pointer[time.Time]
+	granted   atomic.Pointer[time.Time] // until, before the lease was revoked
 	holding   atomic.Pointer[error]
 	unchecked atomic.Pointer[error]
 }
@@ -32,7 +33,13 @@ func observe(stream *replication.Stream) *observer {
 	return &observer{collector: collector{rows: make(chan string, 100), at: stream.Position().Confirmed}}
 }
 
-func (o *observer) Leased(until time.Time)            { o.until.Store(&until) }
+func (o *observer) Leased(until time.Time) {
+	o.until.Store(&until)
+	if !until.IsZero() {
+		o.granted.Store(&until)
+	}
+}
+
 func (o *observer) Holding(_ time.Time, reason error) { o.holding.Store(&reason) }
 func (o *observer) Unchecked(reason error)            { o.unchecked.Store(&reason) }
 

@@ -39,6 +39,8 @@ type wire struct {
 	full     int                       // a read of so many bytes shows that more is waiting, and that no pause is needed
 	behind   bool                      // set by the owner
 	last     atomic.Pointer[time.Time] // when data last arrived
+	waiting  atomic.Pointer[time.Time] // since when the reader has found nothing to read; nil while it does something else
+	written  atomic.Int64              // bytes
 	rows     *rowlimit.Reader          // what comes of it, above TLS
 }
 
@@ -71,6 +73,9 @@ func (w *wire) fill() error {
 		w.wait()
 		w.pause()
 	}
+	if w.waiting.Load() == nil {
+		w.waiting.Store(new(time.Now()))
+	}
 	n, err := w.Conn.Read(w.buf)
 	w.from, w.to = 0, n
 	if n == 0 {
@@ -79,7 +84,23 @@ func (w *wire) fill() error {
 	w.pace.read(n)
 	// An error that came with data shows again at the next read.
 	w.touch(time.Now())
+	w.waiting.Store(nil)
 	return nil
+}
+
+// Write implements net.Conn.
+func (w *wire) Write(p []byte) (int, error) {
+	n, err := w.Conn.Write(p)
+	w.written.Add(int64(n))
+	return n, err
+}
+
+// waitingSince returns since when the reader has been waiting for data, also across read deadlines. Any goroutine may ask.
+func (w *wire) waitingSince() (since time.Time, waiting bool) {
+	if since := w.waiting.Load(); since != nil {
+		return *since, true
+	}
+	return time.Time{}, false
 }
 
 // touch notes that the server has shown to be alive. The time is kept as it is, with the monotonic
@@ -116,11 +137,14 @@ func (w *wire) sleep(pause time.Duration) {
 	<-time.After(pause)
 }
 
-// delivered reports false if the peer's TCP is known not to have acknowledged some bytes yet.
-// Any goroutine may ask.
-func (w *wire) delivered() bool {
-	s, ok := w.Conn.(interface{ unacknowledged() int })
-	return !ok || w.RemoteAddr().Network() != "tcp" || s.unacknowledged() == 0
+// acknowledged returns how many of the written bytes the peer's TCP has acknowledged, or all of them
+// where that is unknown. Any goroutine may ask.
+func (w *wire) acknowledged() int64 {
+	written := w.written.Load()
+	if s, ok := w.Conn.(interface{ unacknowledged() int }); ok && w.RemoteAddr().Network() == "tcp" {
+		return written - int64(s.unacknowledged())
+	}
+	return written
 }
 
 // loopbackBuffer is the receive buffer of a connection within the host, where nothing

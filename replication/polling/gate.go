@@ -1,13 +1,12 @@
 package polling
 
-import "context"
+import (
+	"context"
 
-// leadershipGate is implemented by a Reporter that may leave a free lease to other relays.
-type leadershipGate interface {
-	MayLead(ctx context.Context) bool
-}
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
+)
 
 func (s *Source) mayLead(ctx context.Context) bool {
-	gate, ok := s.report.(leadershipGate)
+	gate, ok := s.report.(streamwatch.LeadershipGate)
 	return !ok || gate.MayLead(ctx)
 }

@@ -24,7 +24,13 @@ type hold struct {
 	reason    error
 }
 
-var _ streamwatch.Observer = (*streamState)(nil)
+// These interfaces are found by type assertions, which would silently ignore a missing method.
+var (
+	_ streamwatch.Observer       = observedHandler{}
+	_ streamwatch.LeadershipGate = (*reporter)(nil)
+	_ streamwatch.LeadershipGate = switchReporter{}
+	_ streamwatch.LeadershipGate = leaseReporter{}
+)
 
 // observedHandler makes a stream report to a streamState.
 type observedHandler struct {
@@ -34,7 +40,7 @@ type observedHandler struct {
 
 func newStreamState(log zerolog.Logger) *streamState {
 	return &streamState{
-		holdLog: logging.NewRepeated(log, "events are held back until their transaction is visible", "the held transaction is visible"),
+		holdLog: logging.NewRepeated(log, "events are held back", "events are no longer held back"),
 		uncheckedLog: logging.NewRepeated(log, "events are sent without waiting for their transaction to be visible",
 			"events wait for their transaction to be visible again"),
 	}
@@ -60,10 +66,11 @@ func (s *streamState) Unchecked(reason error) {
 	s.uncheckedLog.Failed(reason)
 }
 
-// leased reports whether no other relay can have the slot. Before the stream runs, there is nothing to send.
+// leased reports whether no other relay can have the slot. A stream that has reported no lease has none,
+// so a mistake in connecting the two stops delivery instead of disabling the fence.
 func (s *streamState) leased() bool {
 	until := s.leasedUntil.Load()
-	return until == nil || time.Now().Before(*until)
+	return until != nil && time.Now().Before(*until)
 }
 
 func (s *streamState) describe(status *Status) {

@@ -73,6 +73,10 @@ func setConfigSQL(extra Settings, local bool) string {
 		local, strings.Join(rows, ", "), supportedSQL)
 }
 
+// AsLoginRoleSQL is the FROM clause of a query whose subqueries read pg_stat_activity. A login role sees the
+// wait events of its own backends without any privilege, but not while a default role, set with ALTER ROLE, replaces it.
+const AsLoginRoleSQL = `pg_catalog.set_config('role', 'none', true)`
+
 func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 const (

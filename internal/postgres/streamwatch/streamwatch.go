@@ -2,20 +2,30 @@
 // of the public API.
 package streamwatch
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
-// Observer is an optional interface of the Handler that a Stream runs. Its methods are called from
-// the Stream's goroutine, and may repeat their last arguments.
+// Observer is an optional interface of the Handler that a Stream runs. Its methods may repeat
+// their last arguments. Only Leased is also called from another goroutine than the Stream's.
 type Observer interface {
 	// Leased reports until when the server will not end the session for a timeout. After that
 	// time, another relay may hold the slot. A later call can extend the lease, even an expired one.
 	Leased(until time.Time)
-	// Holding reports that events have been waiting for their transaction to become visible,
-	// and when it was committed. A nil reason ends the report.
+	// Holding reports that events have been waiting for their transaction to become visible or for
+	// a query, and when the first was committed. A nil reason ends the report.
 	Holding(committed time.Time, reason error)
 	// Unchecked reports that events are passed on although their transaction may not be visible.
 	// A nil reason ends the report.
 	Unchecked(reason error)
+}
+
+// LeadershipGate is an optional interface of the Reporters of packages start and polling. Without
+// it, a free slot or lease is always taken.
+type LeadershipGate interface {
+	// MayLead reports false in order to leave a free slot or lease to other relays.
+	MayLead(ctx context.Context) bool
 }
 
 // Discard is the Observer that ignores everything.

@@ -1,0 +1,177 @@
+package replication_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// synchronousDB is on a server of its own, whose synchronous standby is absent. Commits wait for it only on request.
+func synchronousDB(t testing.TB) *pgtest.DB {
+	t.Helper()
+	settings := map[string]string{"synchronous_standby_names": "absent", "synchronous_commit": "local"}
+	return pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{Settings: settings}))
+}
+
+// busyRig is a stream whose SQL connection can be blocked while its replication connection works.
+type busyRig struct {
+	db     *pgtest.DB
+	proxy  *faultproxy.Proxy
+	stream *replication.Stream
+	h      *observer
+}
+
+func newBusyRig(t *testing.T, db *pgtest.DB, silence time.Duration) *busyRig {
+	t.Helper()
+	db.Exec(t, `ALTER DATABASE `+db.Name+setSenderTimeout)
+	cfg := unprivileged(t, db)
+	proxy, dsn := faultproxy.Before(t, db.DSN)
+	cfg.Silence = silence
+	cfg.Connect = func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(dsn + "&user=" + db.Name) }
+	stream := open(t, cfg)
+	return &busyRig{db: db, proxy: proxy, stream: stream, h: observe(stream)}
+}
+
+// block stalls all queries, and leaves no room for another connection.
+func (r *busyRig) block(t *testing.T) {
+	t.Helper()
+	r.db.Exec(t, `ALTER ROLE `+r.db.Name+` CONNECTION LIMIT 0`)
+	r.proxy.SetSQL(faultproxy.Faults{Stall: true})
+	t.Cleanup(r.proxy.Heal)
+}
+
+func TestUnansweredCheckWithoutStandbysDelaysOnlyBriefly(t *testing.T) {
+	t.Parallel()
+	r := newBusyRig(t, pgtest.NewDB(t), 0)
+	done, conn, id := runUntilCleanup(t, r.stream, r.h), r.db.Connect(t), 0
+	relayOne := func() time.Duration {
+		id++
+		if _, err := conn.Exec(t.Context(), `INSERT INTO outbox VALUES ($1)`, id); err != nil {
+			t.Fatal(err)
+		}
+		committed := time.Now()
+		r.h.wantRows(t, done, fmt.Sprint(id))
+		return time.Since(committed)
+	}
+	relayOne()
+	r.block(t)
+	const limit = 2500 * time.Millisecond // half a second, and the rest for a busy machine
+	var delay time.Duration
+	for range 10 {
+		delay += relayOne()
+	}
+	if delay > limit {
+		t.Errorf("one unanswered check delayed ten events by %s in total", delay)
+	}
+	awaitReport(t, &r.h.unchecked, "has not responded")
+	awaitRenewals(t, r.h)
+
+	r.proxy.Heal()
+	wait.Until(t, testTimeout, "the check runs again, on the same connection", func(context.Context) error {
+		relayOne()
+		return *r.h.unchecked.Load()
+	})
+}
+
+func TestSlowCheckWithStandbysKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	r := newBusyRig(t, synchronousDB(t), 0)
+	done := runUntilCleanup(t, r.stream, r.h)
+	r.block(t)
+	r.db.Exec(t, `INSERT INTO outbox VALUES (1)`)
+	awaitReport(t, &r.h.holding, "cannot check")
+	awaitRenewals(t, r.h)
+	r.h.wantNoRow(t)
+	r.proxy.Heal()
+	r.h.wantRows(t, done, "1")
+}
+
+func TestBackpressureWithABlockedPoolKeepsTheLeaseAndTheSession(t *testing.T) {
+	t.Parallel()
+	r := newBusyRig(t, pgtest.NewDB(t), 1500*time.Millisecond)
+	room := make(chan struct{})
+	pauseAtFirstRow(t, r.stream, r.h, room)
+	done := runUntilCleanup(t, r.stream, r.h)
+	r.db.Exec(t, `INSERT INTO outbox VALUES (1), (2)`)
+	r.h.wantRows(t, done, "paused")
+	r.block(t)
+	awaitRenewals(t, r.h)
+	if silent := time.Since(r.stream.LastReceived()); silent > senderTimeout/2 {
+		t.Errorf("the reader's pause counts as %s of silence", silent)
+	}
+	close(room)
+	r.h.wantRows(t, done, "paused")
+}
+
+// describing is an observer that looks up each table, as the engine does.
+type describing struct {
+	*observer
+	describe func(*schema.Relation) error
+}
+
+func (d describing) Relation(rel *schema.Relation) (bool, error) { return true, d.describe(rel) }
+
+func TestTableLookupWaitsForABusyServer(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ sql, report string }{
+		"blocked pool":       {`SELECT`, "has not responded"},
+		"no free connection": {killSQL, "too many connections"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newBusyRig(t, pgtest.NewDB(t), 0)
+			done := runUntilCleanup(t, r.stream, describing{r.h, func(rel *schema.Relation) error {
+				err := r.stream.Describe(t.Context(), rel)
+				if err == nil && !rel.Columns[0].Primary {
+					t.Error("the table is not described")
+				}
+				return err
+			}})
+			r.block(t)
+			if r.db.Exec(t, test.sql); test.sql == killSQL {
+				r.proxy.Heal()
+			}
+			r.db.Exec(t, `INSERT INTO outbox VALUES (1)`)
+			awaitReport(t, &r.h.holding, test.report)
+			r.db.Exec(t, `ALTER ROLE `+r.db.Name+` CONNECTION LIMIT -1`)
+			r.proxy.Heal()
+			r.h.wantRows(t, done, "1")
+			awaitReport(t, &r.h.holding, "<nil>")
+		})
+	}
+}
+
+// A fast shutdown ends the SQL connection first, and then waits until the stream has confirmed everything.
+func TestHeldTransactionDoesNotDelayAShutdown(t *testing.T) {
+	t.Parallel()
+	r := newBusyRig(t, synchronousDB(t), 0)
+	done := runUntilCleanup(t, r.stream, r.h)
+	insertSynchronously(t, r.db, 1)
+	awaitReport(t, &r.h.holding, "'absent'")
+	stopped := make(chan error, 1)
+	ctx := wait.Context(t, testTimeout)
+	go func() { stopped <- r.db.Server.Stop(ctx, pgserver.Fast) }()
+	select {
+	case err := <-done:
+		if replication.ClassOf(err) != replication.Transient || !strings.Contains(err.Error(), "shutting down") {
+			t.Errorf("the stream ended with %v", err)
+		}
+	case <-ctx.Done():
+		t.Fatal("the stream keeps the server from shutting down")
+	}
+	r.stream.Close() //nolint:errcheck // the server may have closed it
+	if err := <-stopped; err != nil {
+		t.Error(err)
+	}
+}
