@@ -39,6 +39,9 @@ func Check(ctx context.Context, cfg Config) report.Report {
 		found.fail(checkTable, err)
 		return found.Report
 	}
+	for _, name := range r.unpruned {
+		found.add(checkTable, report.Warning, fmt.Sprintf("the relayed table %s is never pruned; %s", name, unprunedAdvice))
+	}
 	if len(r.outboxes()) > 0 {
 		found.fail(checkPrivileges, r.transact(ctx, r.checkStatePrivileges))
 	}

@@ -37,6 +37,7 @@ type Config struct {
 	Connect  func(ctx context.Context) (*pgx.Conn, error)
 	Tables   []replication.Name // outbox tables, by name
 	Matching Matching
+	Fallback *RelayedTables // nil unless Tables was assumed for a user who listed none
 	Inbox    Inbox
 	Slots    []Slot
 	State    replication.Name // table with the ledgers

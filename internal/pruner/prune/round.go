@@ -21,6 +21,8 @@ type round struct {
 	session
 	server catalog.Server
 	passes []*pass
+
+	unpruned []replication.Name // relayed tables that an assumed table list leaves out
 }
 
 // roundResult summarizes the passes of a round.

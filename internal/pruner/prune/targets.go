@@ -77,14 +77,10 @@ func (c *Config) namedTargets() (all []target) {
 	return all
 }
 
-// selectTargets finds the tables of a round.
-func (s *session) selectTargets(ctx context.Context, conn *pgx.Conn) ([]target, error) {
-	relations, err := catalog.ListRelations(ctx, conn)
-	if err != nil {
-		return nil, err
-	}
-	targets, oids := s.cfg.resolve(relations)
-	tables, err := catalog.ReadTables(ctx, conn, oids, catalog.Columns{Position: s.cfg.Progress.Column, Payload: s.cfg.Matching.Payload})
+// findTargets returns the tables that a configuration selects, and calls notOutbox for each selected relation that cannot be an outbox.
+func (c *Config) findTargets(ctx context.Context, conn *pgx.Conn, relations []catalog.Relation, notOutbox func(replication.Name)) ([]target, error) {
+	targets, oids := c.resolve(relations)
+	tables, err := catalog.ReadTables(ctx, conn, oids, catalog.Columns{Position: c.Progress.Column, Payload: c.Matching.Payload})
 	if err != nil {
 		return nil, err
 	}
@@ -95,16 +91,20 @@ func (s *session) selectTargets(ctx context.Context, conn *pgx.Conn) ([]target, 
 		switch {
 		case t.table == nil:
 			return t.matched
-		case t.inbox, !t.matched && !s.cfg.Matching.RelaysList, t.table.IsTable && t.table.HasPayload:
+		case t.inbox, !t.matched && !c.Matching.RelaysList, t.table.IsTable && t.table.HasPayload:
 			return false
 		}
-		if s.once("no outbox " + t.name.String()) {
-			s.log.Warn().Stringer("table", t.name).Str("column", s.cfg.Matching.Payload).
-				Msg("not pruning a relation in table.include.list: it is not a table with the column in table.field.event.payload")
-		}
+		notOutbox(t.name)
 		return true
 	})
 	return withoutMembers(ctx, conn, targets)
+}
+
+func (p *Pruner) warnNotOutbox(name replication.Name) {
+	if p.once("no outbox " + name.String()) {
+		p.log.Warn().Stringer("table", name).Str("column", p.cfg.Matching.Payload).
+			Msg("not pruning a relation in table.include.list: it is not a table with the column in table.field.event.payload")
+	}
 }
 
 // withoutMembers removes the partitions and children of other outbox tables, through which their rows are pruned.

@@ -85,6 +85,7 @@ func (s *Settings) completeTables(set *options.Set) error {
 	p := &s.Prune
 	p.Tables, p.Matching.Patterns = s.outboxes.names, s.outboxes.patterns
 	p.Matching.RelaysList = set.FromSharedFile("table.include.list")
+	p.Fallback = fallbackTables(set)
 	if set.Source("table.include.list").Kind == options.Default {
 		if other := otherSelection(set); other != "" {
 			return fmt.Errorf("%s: the relay then does not default to public.outbox, and the pruner does not guess; "+
@@ -103,6 +104,23 @@ func (s *Settings) completeTables(set *options.Set) error {
 		}
 	}
 	return nil
+}
+
+// assumedOutbox is the value that the Helm chart gives pruner.table.include.list if its user has listed no tables. The trailing
+// comma tells it from a list that the user wrote, which is never widened. Earlier pruners ignore the comma, so they run with that chart too.
+const assumedOutbox = "public.outbox,"
+
+// fallbackTables returns the relay's tables if the pruner's own were only assumed, and otherwise nil.
+func fallbackTables(set *options.Set) *prune.RelayedTables {
+	text, shared := set.PeerValue("table.include.list")
+	if !shared || set.Text("table.include.list") != assumedOutbox || set.Source("table.include.list").Key == "" {
+		return nil
+	}
+	list, err := parseTableList(text)
+	if err != nil { // the relay reports that, and the assumed table can still be pruned
+		return nil
+	}
+	return &prune.RelayedTables{Names: list.names, Patterns: list.patterns}
 }
 
 // otherSelection returns an option that makes the relay ignore the default of table.include.list, or "".
