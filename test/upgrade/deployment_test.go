@@ -211,10 +211,12 @@ func (d *deployment) requireSlots(t *testing.T, want ...string) {
 
 const currentSource = "../.."
 
-// forReleaseAndCurrent runs a test with the source tree and programs of a release, unless that is empty, and then with the
-// current ones. The first run shows that the test expects what the release did.
-func forReleaseAndCurrent(t *testing.T, name string, version release.Version, test func(t *testing.T, source string, version programs)) {
-	if version != "" {
+// releases are those with which a test's deployment files worked.
+type releases []release.Version
+
+// forReleasesAndCurrent runs a test with the deployment files and programs of each release, and with the current ones.
+func forReleasesAndCurrent(t *testing.T, name string, versions releases, test func(t *testing.T, source string, version programs)) {
+	for _, version := range versions {
 		t.Run(name+"/"+string(version), func(t *testing.T) {
 			t.Parallel()
 			test(t, release.Source(t, version), released(t, version))
@@ -224,4 +226,8 @@ func forReleaseAndCurrent(t *testing.T, name string, version release.Version, te
 		t.Parallel()
 		test(t, currentSource, current(t))
 	})
+}
+
+func forReleaseAndCurrent(t *testing.T, name string, version release.Version, test func(t *testing.T, source string, version programs)) {
+	forReleasesAndCurrent(t, name, releases{version}, test)
 }

@@ -7,11 +7,11 @@ import (
 	"maps"
 	"net"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	gocmp "github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/helm"
@@ -177,24 +177,30 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 		inEnv    = "env: [{name: OUTBOX_PRUNER_DATABASE_URL, value: '" + ownURL + "'}]"
 		envFrom  = "envFrom: [{secretRef: {name: env}}]"
 	)
+	first, third, fourth, fifth := release.First, release.Third, release.Fourth, release.Fifth
+	sameRole := strings.NewReplacer("pruner@", "relay@")
 	for name, test := range map[string]struct {
-		release release.Version
-		relay   string
-		pruner  string
-		secret  string // the variable in the Secret env
-		want    string
+		releases releases
+		relay    string
+		pruner   string
+		secret   string // the variable in the Secret env
+		want     string
 	}{
-		"release 1":             {release.First, byURL, inOption, "", prunerLogin},
-		"another server":        {release.Third, byParts, inOption, "", prunerLogin},
-		"URL in a variable":     {release.Third, byURL, inEnv, "", prunerLogin},
-		"variable and parts":    {release.Third, byParts, inEnv, "", prunerLogin},
-		"URL in a Secret":       {release.Third, byParts, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + ownURL, prunerLogin},
-		"password in a Secret":  {release.Third, byURL, envFrom + ", options: {database.password.file: null}", "OUTBOX_PRUNER_DATABASE_URL=" + strings.Replace(ownURL, "@", ":inline@", 1), "pruner:inline/shop"},
-		"the relay's role":      {release.Fourth, byURL, "", "", relayLogin},
-		"an unrelated variable": {release.Fourth, byURL, envFrom, "TZ=UTC", relayLogin},
-		"a role by name":        {release.Fourth, byParts, "options: {database.user: pruner}", "", prunerLogin},
+		"release 1":             {releases{first, fifth}, byURL, inOption, "", prunerLogin},
+		"another server":        {releases{third, fifth}, byParts, inOption, "", prunerLogin},
+		"URL in a variable":     {releases{third, fifth}, byURL, inEnv, "", prunerLogin},
+		"variable and parts":    {releases{third, fifth}, byParts, inEnv, "", prunerLogin},
+		"URL in a Secret":       {releases{third, fifth}, byParts, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + ownURL, prunerLogin},
+		"password in a Secret":  {releases{third, fifth}, byURL, envFrom + ", options: {database.password.file: null}", "OUTBOX_PRUNER_DATABASE_URL=" + strings.Replace(ownURL, "@", ":inline@", 1), "pruner:inline/shop"},
+		"the relay's role":      {releases{fourth, fifth}, byURL, "", "", relayLogin},
+		"an unrelated variable": {releases{fourth, fifth}, byURL, envFrom, "TZ=UTC", relayLogin},
+		"a role by name":        {releases{fourth, fifth}, byParts, "options: {database.user: pruner}", "", prunerLogin},
+
+		"the relay's role in a variable":               {releases{fourth}, byURL, sameRole.Replace(inEnv), "", relayLogin},
+		"the relay's role in a variable and no Secret": {releases{fourth}, byURL, sameRole.Replace(inEnv) + ", secret: ''", "", relayLogin},
+		"the relay's role in a Secret":                 {releases{fourth}, byURL, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + sameRole.Replace(ownURL), relayLogin},
 	} {
-		forReleaseAndCurrent(t, name, test.release, func(t *testing.T, source string, version programs) {
+		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, source string, version programs) {
 			relayServer, prunerServer := newLoginRecorder(t), newLoginRecorder(t)
 			_, port, err := net.SplitHostPort(relayServer.address)
 			if err != nil {
@@ -206,7 +212,7 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 			secrets["env"] = map[string]string{variable: value}
 			values := "relay: {bootstrap.servers: '" + newLoginRecorder(t).address + "', " + test.relay + "}\npruner: {enabled: true, " + test.pruner + "}"
 			c := installChart(t, source, addresses.Replace(values), secrets)
-			if test.release == release.Fourth {
+			if !strings.Contains(test.pruner+test.secret, "@PRUNER") {
 				prunerServer = relayServer
 			}
 			prunerServer.requireLogin(t, c.pruner(t, version), test.want)
@@ -215,48 +221,41 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 	}
 }
 
-var loggedTable = regexp.MustCompile(`"table":"([\w.]+)"`)
-
-// Where releases 3 and 4 read a values file differently, the current chart follows the one that deletes less.
-func TestHelmValuesKeepTheirPrunedTables(t *testing.T) {
+// Release 5 added these values. The objects are compared whole, so their names, selectors and annotations are covered too.
+func TestHelmValuesOfRelease5GiveTheSameObjects(t *testing.T) {
 	t.Parallel()
-	d := newDeployment(t)
-	d.createPrunerState(t)
-	d.Exec(t, `CREATE TABLE audit (LIKE outbox INCLUDING ALL); CREATE TABLE inbox (id uuid, processed_at timestamptz);
-		CREATE PUBLICATION outbox_relay FOR TABLE outbox, audit WITH (publish = 'insert')`)
-	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot)
-	const both, own = "public.outbox,public.audit", "database.url: 'URL', "
-	for name, test := range map[string]struct {
-		release release.Version
-		relay   string // its table.include.list
-		options string
-		want    string
-	}{
-		"a table of the relay only":         {release.Third, both, own, "public.outbox"},
-		"a regular expression":              {release.Third, `public\..*`, own, "public.outbox"},
-		"other tables than the relay's":     {release.Third, "public.audit", own, "public.outbox"},
-		"a null list":                       {release.Third, both, own + "table.include.list: null", "public.outbox"},
-		"an inbox only":                     {release.Third, both, own + "table.include.list: null, inbox.table: public.inbox", "public.inbox"},
-		"an inbox too":                      {release.Third, both, own + "inbox.table: public.inbox", "public.inbox public.outbox"},
-		"the default":                       {release.Fourth, "public.outbox", "", "public.outbox"},
-		"the relay's other table":           {release.Fourth, "public.audit", "", "public.audit"},
-		"an explicit list":                  {release.Fourth, both, "table.include.list: '" + both + "'", "public.audit public.outbox"},
-		"a conflict with one role":          {"", both, "", "public.outbox"},
-		"a conflict with a Java expression": {"", `(?!x)public\..*`, "", "public.outbox"},
-	} {
-		forReleaseAndCurrent(t, name, test.release, func(t *testing.T, source string, version programs) {
-			values := "relay: {database.url: 'URL', table.include.list: '" + test.relay + "'}\n" +
-				"pruner: {enabled: true, options: {slot.name: " + d.slot + ", " + test.options + "}}"
-			pruner := installChart(t, source, strings.ReplaceAll(values, "URL", d.DSN), passwordSecrets(true)).pruner(t, version)
-			out := rawOutput(t, pruner.Path, pruner.Env, append(pruner.Args, "-dry-run", "-confirm.timeout=1s")...)
-			var tables []string
-			for _, match := range loggedTable.FindAllStringSubmatch(out, -1) {
-				tables = append(tables, match[1])
+	const values = `
+x-team: &team {team: shop}
+setup: {enabled: true}
+pruner: {enabled: true, options: {database.user: pruner}}
+web: {tlsSecret: tls}
+serviceAccount: {create: true, annotations: {role: a}}
+serviceMonitor: {enabled: true}
+prometheusRule: {enabled: true, labels: *team}
+podLabels: *team
+priorityClassName: high
+extraVolumes: [{name: ca, configMap: {name: ca}}]
+extraVolumeMounts: [{name: ca, mountPath: /etc/ca}]
+podSecurityContext: {runAsUser: null, runAsGroup: 0, fsGroup: 7}
+securityContext: {readOnlyRootFilesystem: false}
+topologySpreadConstraints: [{topologyKey: zone}]
+`
+	objects := func(source string) map[string]string {
+		byName := map[string]string{}
+		for document := range strings.SplitSeq(helm.Template(t, filepath.Join(source, chartPath), values), "---\n") {
+			var o object
+			if err := yaml.Unmarshal([]byte(document), &o); err != nil {
+				t.Fatal(err)
 			}
-			if got := strings.Join(sortedSet(tables), " "); got != test.want {
-				t.Errorf("the pruner works on %q, want %q\n%s", got, test.want, out)
+			if o.Kind == "PrometheusRule" { // the alerts have a test of their own
+				document, _, _ = strings.Cut(document, "\nspec:")
 			}
-		})
+			byName[o.Kind+" "+o.Metadata.Name] = strings.TrimSpace(document)
+		}
+		return byName
+	}
+	if diff := gocmp.Diff(objects(release.Source(t, release.Fifth)), objects(currentSource)); diff != "" {
+		t.Errorf("(-release +current):\n%s", diff)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // loginRecorder asks each client for its password, as PostgreSQL does, and then disconnects.
@@ -48,6 +49,12 @@ func newLoginRecorder(t *testing.T) *loginRecorder {
 func readLogin(conn net.Conn) (login string, ok bool) {
 	backend := pgproto3.NewBackend(conn, conn)
 	first, _ := backend.ReceiveStartupMessage()
+	if _, wantsTLS := first.(*pgproto3.SSLRequest); wantsTLS {
+		if _, err := conn.Write([]byte("N")); err != nil {
+			return "", false
+		}
+		first, _ = backend.ReceiveStartupMessage()
+	}
 	startup, ok := first.(*pgproto3.StartupMessage)
 	if !ok {
 		return "", false
@@ -119,4 +126,44 @@ func (f filesystem) command(version programs, words, env []string) procs.Config 
 		program.Env = append(program.Env, f.rebase(variable))
 	}
 	return program
+}
+
+// The recorder has no TLS, so it sees no login from a pruner that keeps the file's sslmode.
+func TestPrunerURLKeepsTheSharedLogin(t *testing.T) {
+	t.Parallel()
+	const url = "postgres://relay@SERVER/shop"
+	for name, test := range map[string]struct {
+		releases releases
+		lines    string
+		variable string
+		flag     string
+		want     string
+	}{
+		"password and variable": {releases{release.Fourth}, "database.sslmode=disable", url, "", relayLogin},
+		"password and flag":     {releases{release.Fourth}, "database.sslmode=disable", "", url, relayLogin},
+		"password and prefix":   {nil, "pruner.database.url=" + url, "", "", relayLogin},
+		"TLS and variable":      {releases{release.Fourth}, "database.sslmode=verify-full", url, "", ""},
+		"TLS and flag":          {releases{release.Fourth}, "database.sslmode=require", "", url, ""},
+		"TLS and prefix":        {releases{release.Fourth}, "database.sslmode=verify-full\npruner.database.url=" + url, "", "", ""},
+		"its own TLS mode":      {releases{release.Fifth}, "database.sslmode=verify-full", "postgres://pruner:own@SERVER/shop?sslmode=disable", "", "pruner:own/shop"},
+	} {
+		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, _ string, version programs) {
+			relayServer := newLoginRecorder(t)
+			h := newHost(t, map[string]string{
+				"outbox.conf":       strings.ReplaceAll(sharedConf, "SERVER", relayServer.address) + test.lines,
+				"database-password": "database-password",
+			})
+			address := strings.NewReplacer("SERVER", h.address)
+			words := []string{"outbox-pruner", "-config=" + configDir + "outbox.conf", "-once"}
+			if test.flag != "" {
+				words = append(words, "-database.url="+address.Replace(test.flag))
+			}
+			pruner := h.command(version, words, []string{"OUTBOX_PRUNER_DATABASE_URL=" + address.Replace(test.variable)})
+			if test.want != "" {
+				h.requireLogin(t, pruner, test.want)
+			} else if out := rawOutput(t, pruner.Path, pruner.Env, pruner.Args...); !strings.Contains(out, "server refused TLS") || len(h.logins) > 0 {
+				t.Errorf("the pruner does not insist on TLS:\n%s", out)
+			}
+		})
+	}
 }

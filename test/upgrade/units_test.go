@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"encoding/json"
 	"maps"
 	"os"
 	"os/exec"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
@@ -111,43 +115,45 @@ func TestUnitsKeepTheirLogins(t *testing.T) {
 	t.Parallel()
 	separate := map[string]string{"outbox-relay.conf": relayConf, "outbox-pruner.conf": prunerConf}
 	for name, layout := range map[string]struct {
-		release release.Version // empty for what only the current units support
-		configs map[string]string
-		dropIn  string // of the pruner's units
-		pruner  string
+		releases releases
+		configs  map[string]string
+		dropIn   string // of the pruner's units
+		pruner   string
 	}{
-		"release 1":                 {release: release.First, configs: separate, pruner: prunerLogin},
-		"release 3":                 {release: release.Third, configs: separate, pruner: prunerLogin},
-		"one role":                  {release: release.Fourth, configs: map[string]string{"outbox.conf": sharedConf}, pruner: relayLogin},
-		"no password in the config": {release: release.Fourth, configs: map[string]string{"outbox.conf": relayConf}, pruner: relayLogin},
+		"release 1":                 {releases: releases{release.First, release.Fifth}, configs: separate, pruner: prunerLogin},
+		"release 3":                 {releases: releases{release.Third, release.Fifth}, configs: separate, pruner: prunerLogin},
+		"one role":                  {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": sharedConf}, pruner: relayLogin},
+		"no password in the config": {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": relayConf}, pruner: relayLogin},
 		"a drop-in for the pruner's role": {
-			release: release.Fourth,
-			configs: map[string]string{"outbox.conf": sharedConf + "pruner.database.user=pruner\npruner.database.password.file=/etc/outbox-own\n"},
-			dropIn:  "LoadCredential=\nLoadCredential=database-password:" + configDir + "pruner-password\n",
-			pruner:  prunerLogin,
+			releases: releases{release.Fourth, release.Fifth},
+			configs:  map[string]string{"outbox.conf": sharedConf + "pruner.database.user=pruner\npruner.database.password.file=/etc/outbox-own\n"},
+			dropIn:   "LoadCredential=\nLoadCredential=database-password:" + configDir + "pruner-password\n",
+			pruner:   prunerLogin,
 		},
 		"the manual's pruner role and Kafka password": {
+			releases: releases{release.Fifth},
 			configs: map[string]string{"outbox.conf": sharedConf +
 				"pruner.database.user=pruner\npruner.database.password.file=" + configDir + "pruner-password\n" +
 				"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=relay\nsasl.password.file=" + configDir + "kafka-password\n"},
 			pruner: prunerLogin,
 		},
 		"a password in the pruner's URL": {
-			configs: map[string]string{"outbox.conf": sharedConf + "pruner.database.url=postgres://pruner:inline@SERVER/shop?sslmode=disable\n"},
-			pruner:  "pruner:inline/shop",
+			releases: releases{release.Fifth},
+			configs:  map[string]string{"outbox.conf": sharedConf + "pruner.database.url=postgres://pruner:inline@SERVER/shop?sslmode=disable\n"},
+			pruner:   "pruner:inline/shop",
 		},
 	} {
 		passwords := []string{"database-password"}
 		if layout.pruner == prunerLogin {
 			passwords = append(passwords, "pruner-password", "kafka-password")
 		}
-		forReleaseAndCurrent(t, name, layout.release, func(t *testing.T, source string, version programs) {
+		forReleasesAndCurrent(t, name, layout.releases, func(t *testing.T, source string, version programs) {
 			for unit, want := range map[string]string{relayUnit: relayLogin, prunerUnit: layout.pruner, prunerOnceUnit: layout.pruner} {
 				h := newHost(t, layout.configs, passwords...)
 				if unit != relayUnit {
 					h.write(t, localUnitDir+unit+".d/override.conf", layout.dropIn)
 				}
-				if source == currentSource {
+				if source == currentSource || source == release.Source(t, release.Fifth) { // their packages keep earlier layouts working
 					h.install(t, source)
 				}
 				h.requireLogin(t, h.service(t, source, unit, version), want)
@@ -156,12 +162,34 @@ func TestUnitsKeepTheirLogins(t *testing.T) {
 	}
 }
 
+// Only root can read the file, so the relay gets the password from the unit's credential.
+func TestUnitKeepsTheKafkaPassword(t *testing.T) {
+	t.Parallel()
+	forReleasesAndCurrent(t, "kafka-password", releases{release.Fifth}, func(t *testing.T, source string, version programs) {
+		bootstrap, _ := kafkatest.NewFake(t, 1, nil, kfake.EnableSASL(), kfake.Superuser("PLAIN", "relay", "kafka-password"))
+		h := newHost(t, map[string]string{"outbox.conf": strings.Replace(sharedConf, "servers=SERVER", "servers="+bootstrap, 1) +
+			"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=relay\nsasl.password.file=" + configDir + "kafka-password\n",
+		}, "database-password", "kafka-password")
+		relay := h.service(t, source, relayUnit, version)
+		out := rawOutput(t, relay.Path, relay.Env, append(relay.Args, "-check", "-check.format=json")...)
+		type finding struct{ Check, Level string }
+		var report struct{ Checks []finding }
+		if err := json.NewDecoder(strings.NewReader(out)).Decode(&report); err != nil || !slices.Contains(report.Checks, finding{"kafka.brokers", "ok"}) {
+			t.Errorf("the relay does not authenticate to Kafka (%v):\n%s", err, out)
+		}
+	})
+}
+
 // systemctl edit --full copies a unit to /etc/systemd/system.
 func TestPackageKeepsTheCommandLineOfAnEditedUnit(t *testing.T) {
 	t.Parallel()
-	third, fourth := release.Source(t, release.Third), release.Source(t, release.Fourth)
+	third, fourth, fifth := release.Source(t, release.Third), release.Source(t, release.Fourth), release.Source(t, release.Fifth)
 	configs := map[string]string{"outbox-relay.conf": relayConf, "outbox-pruner.conf": prunerConf}
-	for name, packages := range map[string][]string{"directly": {currentSource}, "through release 4": {fourth, currentSource}} {
+	for name, packages := range map[string][]string{
+		"directly":                 {currentSource},
+		"through release 4":        {fourth, currentSource},
+		"through releases 4 and 5": {fourth, fifth, currentSource},
+	} {
 		for _, unit := range []string{relayUnit, prunerUnit, prunerOnceUnit} {
 			h := newHost(t, configs)
 			edited := strings.Replace(readFile(t, filepath.Join(third, "deploy/systemd", unit)), " -config ", " -log.level=debug -config ", 1)

@@ -5,6 +5,8 @@
 #
 #   kubectl create secret generic outbox-relay --from-file=database-password=relay.txt
 #   kubectl create secret generic outbox-setup --from-file=url=admin.txt
+#
+# The notes that helm install prints report keys that the chart does not know.
 
 # No image is published yet: build one, and set repository and tag.
 image:
@@ -19,7 +21,7 @@ replicas: 1
 # Options of the relay, which the setup and the pruner share. A Secret's files are in /run/secrets/outbox-relay.
 relay:
   database.url: postgres://outbox_relay@postgres:5432/shop?sslmode=require
-  database.password.file: /run/secrets/outbox-relay/database-password
+  database.password.file: /run/secrets/outbox-relay/database-password # "" for none
   # The setup allows this existing role to insert events:
   # setup.application.role: shop
   slot.name: outbox_relay
@@ -32,6 +34,10 @@ relay:
   # topic.creation.enable: true
   # topic.creation.default.partitions: 12
   # topic.creation.default.replication.factor: 3
+  # An event that Kafka can never accept, such as one that is too large, stops the relay until you act. To send it to a
+  # dead-letter topic instead, where later events of the same key overtake it:
+  # errors.tolerance: all
+  # errors.deadletterqueue.topic.name: shop-outbox.dead
   log.format: json
 # Name of an existing Secret with the password files; "" for a login without a password.
 relaySecret: outbox-relay
@@ -77,8 +83,8 @@ affinity: {}
 priorityClassName: ""
 extraVolumes: []
 extraVolumeMounts: []
-# Fields that replace the chart's, which meet the "restricted" Pod Security Standard. null removes a field:
-# for OpenShift, set podSecurityContext to {runAsUser: null, runAsGroup: null, fsGroup: null}.
+# Fields that replace the chart's, which meet the "restricted" Pod Security Standard. "" removes a field:
+# for OpenShift, set podSecurityContext to {runAsUser: "", runAsGroup: "", fsGroup: ""}.
 podSecurityContext: {}
 securityContext: {}
 
@@ -101,8 +107,8 @@ pruner:
   # Options that only the pruner gets. With database.user or database.url, it has a role of its own.
   options:
     retention: 168h
-    # The default is public.outbox alone. It is the relay's list only if that does not include public.outbox, and the
-    # pruner has no database.url of its own.
+    # The default is public.outbox alone, and the pruner warns about the relay's other tables. It prunes the relay's
+    # tables if public.outbox does not exist, or if the relay does not read it and the pruner has no database.url.
     # table.include.list: public.outbox,public.audit_outbox
   # Name of an existing Secret with that role's password, under the key database-password.
   secret: outbox-pruner

@@ -139,18 +139,3 @@ func TestNamesFitAnyRelease(t *testing.T) {
 		}
 	}
 }
-
-func TestSchemaRejectsMisspelledValues(t *testing.T) {
-	t.Parallel()
-	for values, wantNamed := range map[string]string{
-		"prunner: {enabled: true}":       "prunner",
-		"pruner: {enable: true}":         "enable",
-		`pruner: {enabled: "false"}`:     "enabled",
-		"serviceMonitor: {intervall: 1}": "intervall",
-	} {
-		if _, err := lint.Render(chartDir, "shop", []byte(values)); err == nil || !strings.Contains(err.Error(), wantNamed) {
-			t.Errorf("%s: got %v", values, err)
-		}
-	}
-	renderValues(t, "{global: {a: b}, enabled: true, x-anchors: [1]}")
-}

@@ -47,7 +47,7 @@
   {{- include "outbox-relay.flatten" (dict "flat" $pruner "prefix" "" "options" .values.pruner.options) }}
   {{- /* .env has the names of the options that pruner.env sets. */ -}}
   {{- $env := list }}
-  {{- range .values.pruner.env }}{{ $env = append $env (trimPrefix "OUTBOX_PRUNER_" .name | lower | replace "_" ".") }}{{ end }}
+  {{- range .values.pruner.env }}{{ $env = append $env (get . "name" | toString | trimPrefix "OUTBOX_PRUNER_" | lower | replace "_" ".") }}{{ end }}
   {{- $context := dict "values" .values "forPruner" .forPruner "relay" $relay "pruner" $pruner "env" $env }}
   {{- include "outbox-relay.setPrunerTables" $context }}
   {{- include "outbox-relay.setPrunerLogin" $context }}
@@ -58,7 +58,8 @@
 {{- /*
 Without a table list in pruner.options, earlier charts pruned either public.outbox or the relay's tables. A values file
 does not say which chart it was written for, so the relay's list applies only where the first reading cannot work: the
-pruner uses the relay's database, and the relay does not read public.outbox.
+pruner uses the relay's database, and the relay does not read public.outbox. Whether that table exists is known only
+to the pruner. A trailing comma tells it that the table was assumed, so that it can fall back to the relay's list.
 */ -}}
 {{- define "outbox-relay.setPrunerTables" -}}
 {{- if not (hasKey .pruner "table.include.list") }}
@@ -74,8 +75,10 @@ pruner uses the relay's database, and the relay does not read public.outbox.
   {{- $isNull := hasKey (.values.pruner.options | default dict) "table.include.list" }}
   {{- if and $isNull (or (has "inbox.table" $given) .values.pruner.envFrom) }}
     {{- $_ := set .pruner "table.include.list" "" }}
-  {{- else if or $readsDefault (has "database.url" $given) }}
+  {{- else if eq (toString $list) "public.outbox" }}
     {{- $_ := set .pruner "table.include.list" "public.outbox" }}
+  {{- else if or $readsDefault (has "database.url" $given) }}
+    {{- $_ := set .pruner "table.include.list" "public.outbox," }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -100,12 +103,15 @@ pruner uses the relay's database, and the relay does not read public.outbox.
 {{- end }}
 
 {{- /*
-Not empty if pruner.envFrom may or may not name a role. The pruner then reads the password of pruner.secret if that
-Secret exists, and otherwise the relay's.
+Not empty if the pruner's environment may or may not name a role of its own. The pruner then reads the password of
+pruner.secret if that Secret exists, and otherwise the relay's.
 */ -}}
 {{- define "outbox-relay.eitherPassword" -}}
 {{- $relayFile := contains "\ndatabase.password.file=/run/secrets/outbox-relay/database-password" (include "outbox-relay.options" .relay) }}
-{{- if and .pruner.envFrom (get . "relaySecret") $relayFile }}true{{ end }}
+{{- $variables := list }}
+{{- range .pruner.env }}{{ $variables = append $variables (get . "name") }}{{ end }}
+{{- $mayNameRole := or .pruner.envFrom (has "OUTBOX_PRUNER_DATABASE_URL" $variables) (has "OUTBOX_PRUNER_DATABASE_USER" $variables) }}
+{{- if and $mayNameRole (get . "relaySecret") $relayFile }}true{{ end }}
 {{- end }}
 
 {{- /* The relay's web.listen-address. */ -}}
@@ -114,7 +120,7 @@ Secret exists, and otherwise the relay's.
 {{- include "outbox-relay.flatten" (dict "flat" $relay "prefix" "" "options" .relay) }}
 {{- $address := get $relay "web.listen-address" }}
 {{- range get . "env" | default list }}
-  {{- if eq .name "OUTBOX_RELAY_WEB_LISTEN_ADDRESS" }}{{ $address = get . "value" | default $address }}{{ end }}
+  {{- if eq (get . "name" | toString) "OUTBOX_RELAY_WEB_LISTEN_ADDRESS" }}{{ $address = get . "value" | default $address }}{{ end }}
 {{- end }}
 {{- $address | default ":9290" | toString | trim }}
 {{- end }}

@@ -10,10 +10,10 @@ app.kubernetes.io/component: {{ .component }}
 {{- end }}
 {{- end }}
 
-{{- /* .defaults with the fields of .fields replaced. A null field is removed. */ -}}
+{{- /* .defaults with the fields of .fields replaced. A field that is null or "" is removed. */ -}}
 {{- define "outbox-relay.override" -}}
 {{- range $name, $value := .fields | default dict }}
-  {{- if kindIs "invalid" $value }}{{ $_ := unset $.defaults $name }}{{ else }}{{ $_ := set $.defaults $name $value }}{{ end }}
+  {{- if has $value (list nil "") }}{{ $_ := unset $.defaults $name }}{{ else }}{{ $_ := set $.defaults $name $value }}{{ end }}
 {{- end }}
 {{- toYaml .defaults }}
 {{- end }}
@@ -35,7 +35,8 @@ securityContext: {{- include "outbox-relay.override" (dict "defaults" $security 
 {{- define "outbox-relay.jobPod" -}}
 restartPolicy: Never
 {{ include "outbox-relay.pod" . }}
-{{- with get (get .Values "affinity" | default dict) "nodeAffinity" }}
+{{- $affinity := get .Values "affinity" }}
+{{- with and (kindIs "map" $affinity) (get $affinity "nodeAffinity") }}
 affinity:
   nodeAffinity: {{- toYaml . | nindent 4 }}
 {{- end }}

@@ -3,7 +3,7 @@ kind: Deployment
 metadata:
   name: {{ include "outbox-relay.name" . }}
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
-    app.kubernetes.io/component: relay
+    app.kubernetes.io/component: {{ include "outbox-relay.component" . }}
 spec:
   replicas: {{ .Values.replicas }}
   # A new pod stands by, and the old one is stopped only when the new one can take over.
@@ -14,10 +14,10 @@ spec:
       maxUnavailable: 0
   selector:
     matchLabels: {{- include "outbox-relay.labels" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      app.kubernetes.io/component: {{ include "outbox-relay.component" . }}
   template:
     metadata:
-      labels: {{- include "outbox-relay.podLabels" (dict "root" . "component" "relay") | nindent 8 }}
+      labels: {{- include "outbox-relay.podLabels" (dict "root" . "component" (include "outbox-relay.component" .)) | nindent 8 }}
       annotations:
         # The options are part of the pod, so each revision keeps its own while a rollout is stuck or rolled back.
         outbox-relay/outbox.conf: | {{- include "outbox-relay.config" . | nindent 10 }}
@@ -92,5 +92,5 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "outbox-relay.labels" . | nindent 14 }}
-              app.kubernetes.io/component: relay
+              app.kubernetes.io/component: {{ include "outbox-relay.component" . }}
         {{- end }}

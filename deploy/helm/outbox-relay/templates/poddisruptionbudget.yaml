@@ -10,5 +10,5 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "outbox-relay.labels" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      app.kubernetes.io/component: {{ include "outbox-relay.component" . }}
 {{- end }}

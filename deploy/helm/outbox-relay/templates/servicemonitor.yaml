@@ -9,7 +9,7 @@ spec:
   jobLabel: app.kubernetes.io/name # the alerts look for the job outbox-relay
   selector:
     matchLabels: {{- include "outbox-relay.labels" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      app.kubernetes.io/component: {{ include "outbox-relay.component" . }}
   {{- $endpoint := dict "port" "http" "interval" .Values.serviceMonitor.interval }}
   {{- with (.Values.web).tlsSecret }}
     {{- $_ := set $endpoint "scheme" "https" }}
