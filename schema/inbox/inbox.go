@@ -107,6 +107,7 @@ func advance(ctx context.Context, tx transaction, consumer string, of Aggregate,
 }
 
 func explain(err error) error {
+	err = sqlstate.ExplainDenied(err, "run GRANT SELECT, INSERT, UPDATE ON inbox, inbox_position TO the consumer's role")
 	return sqlstate.ExplainMissingTable(err, "create it with the SQL from outbox-relay -print-ddl=inbox, which is also in schema.DDLInbox")
 }
 

@@ -246,3 +246,29 @@ func TestMissingTableNamesItsSetup(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingPrivilegeNamesItsGrant(t *testing.T) {
+	t.Parallel()
+	for _, do := range []step{handles("billing", event1), moves("billing", "Order", "1", 1)} {
+		db := newDB(t)
+		db.Exec(t, `GRANT INSERT ON effects TO pg_monitor`)
+		asConsumer := func() error {
+			return pgx.BeginFunc(pgtest.Bounded(t), db.Connect(t), func(tx pgx.Tx) error {
+				_, err := tx.Exec(pgtest.Bounded(t), `SET LOCAL ROLE pg_monitor`)
+				if err == nil {
+					_, err = do(pgtest.Bounded(t), tx)
+				}
+				return err
+			})
+		}
+		err := asConsumer()
+		if err == nil || !strings.Contains(err.Error(), "; run GRANT ") {
+			t.Fatalf("got %v", err)
+		}
+		_, grant, _ := strings.Cut(err.Error(), "; run ")
+		db.Exec(t, strings.Replace(grant, "the consumer's role", "pg_monitor", 1))
+		if err := asConsumer(); err != nil {
+			t.Errorf("after %s: %v", grant, err)
+		}
+	}
+}

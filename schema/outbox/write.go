@@ -78,15 +78,25 @@ func (t Table) write(ctx context.Context, tx transaction, events []Event) error 
 	}
 	if t.Counters != "" {
 		err = sqlstate.ExplainMissingTable(t.number(ctx, tx, rows), "create it with the SQL from outbox-relay -print-ddl=sequence")
+		err = sqlstate.ExplainDenied(err, "run GRANT SELECT, INSERT, UPDATE ON "+t.quoted(t.Counters)+" TO the application's role")
 	}
 	if err == nil {
 		err = tx.run(ctx, t.statements(rows, tx.perInsert()))
 		err = sqlstate.ExplainMissingTable(err, "create it with outboxrelay.Setup or outbox-relay -setup")
+		err = sqlstate.ExplainDenied(err, t.privilegeAdvice())
 	}
 	if err != nil {
 		return fmt.Errorf("write %d events to table %s: %w", len(rows), t.Name, t.explainMissingColumn(err))
 	}
 	return nil
+}
+
+func (t Table) privilegeAdvice() string {
+	advice := "name the application's role in the option setup.application.role, and run outboxrelay.Setup or outbox-relay -setup again"
+	if t.DeleteAtOnce {
+		advice += "; Table.DeleteAtOnce also needs the privileges SELECT and DELETE, which the setup does not grant"
+	}
+	return advice
 }
 
 // pgxTx sends all statements before it reads the first answer.

@@ -205,3 +205,20 @@ func TestMissingTableNamesItsSetup(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingPrivilegeNamesItsGrant(t *testing.T) {
+	t.Parallel()
+	ddl, counted := numbered()
+	ddl += `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET role = pg_monitor', current_database()); END $$`
+	forEachWriter(t, ddl, func(t *testing.T, _ *pgtest.DB, write writeFunc) {
+		for want, table := range map[string]outbox.Table{
+			"setup.application.role":                            {},
+			"SELECT and DELETE":                                 {DeleteAtOnce: true},
+			`GRANT SELECT, INSERT, UPDATE ON "outbox_sequence"`: counted,
+		} {
+			if err := write(pgtest.Bounded(t), table, commit, of("1")); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}

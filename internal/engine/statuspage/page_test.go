@@ -132,3 +132,17 @@ func TestDocument(t *testing.T) {
 		t.Errorf("the page has %d bytes", len(page))
 	}
 }
+
+// The page is shown before its first answer from /status, which may be slow during an outage.
+func TestPageClaimsNothingWhileItLoads(t *testing.T) {
+	t.Parallel()
+	url, _ := serve(t, newPage(streamingRelay(time.Now())))
+	_, page := get(t, url+"/")
+	_, markup, _ := strings.Cut(page, "<main")
+	markup, _, found := strings.Cut(strings.ToLower(markup), "</main>")
+	for _, claim := range []string{"is empty", "since startup", "none yet"} {
+		if !found || strings.Contains(markup, claim) {
+			t.Errorf("the page says %q before it has any data", claim)
+		}
+	}
+}

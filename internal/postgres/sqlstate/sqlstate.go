@@ -20,3 +20,12 @@ func ExplainMissingTable(err error, remedy string) error {
 	}
 	return fmt.Errorf("%w; check the database and search_path, or %s", err, remedy)
 }
+
+// ExplainDenied appends the remedy to an error about a missing privilege. It returns any other error unchanged.
+func ExplainDenied(err error, remedy string) error {
+	const insufficientPrivilege = "42501"
+	if !Is(err, insufficientPrivilege) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, remedy)
+}
