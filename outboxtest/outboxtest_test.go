@@ -194,6 +194,7 @@ func TestFailures(t *testing.T) {
 		options      map[string]string
 	}{
 		{"did you mean route.by.field?", `'Order', '1', 'T', '{}'`, map[string]string{"route.by.feld": "x"}},
+		{"write public.outbox", `'Order', '1', 'T', '{}'`, map[string]string{"table.include.list": "outbox"}},
 		{"no table matches", `'Order', '1', 'T', '{}'`, map[string]string{"table.include.list": "public.other"}},
 		{`outboxtest: table public.outbox has no column "nowhere"`, `'Order', '1', 'T', '{}'`, map[string]string{"route.by.field": "nowhere"}},
 		{"row 1 cannot be relayed", `repeat('x', 250), '1', 'T', '{}'`, nil},

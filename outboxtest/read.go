@@ -72,6 +72,10 @@ func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err 
 			tables, matched = append(tables, schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Table}), append(matched, t.OID)
 		}
 	}
+	filter := &r.settings.Relay.Replication.Tables
+	if entries := dbstate.WithSchema(all, filter.IncludeTables.Match); len(tables) == 0 && len(entries) > 0 {
+		return nil, fmt.Errorf("no table matches %s%s", filter, dbstate.SchemaAdvice(entries))
+	}
 	if err != nil || len(tables) == 0 {
 		return nil, err
 	}

@@ -251,12 +251,12 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	case strings.Contains(pg.Message, "pg_hba.conf"):
 		return "; add this line to pg_hba.conf", []string{line}
 	}
+	// The server has tried to authenticate the role, so a line of pg_hba.conf matches already, and another one is no repair.
+	const method = ", and that the first matching line of pg_hba.conf has a password method such as scram-sha-256"
 	if config.Password == "" {
-		return "; no password was given: set " + repair.Option("database.password.file") +
-			" or PGPASSWORD, and check that pg_hba.conf has a line such as", []string{line}
+		return "; no password was given: set " + repair.Option("database.password.file") + " or PGPASSWORD. Check that the role has a password" + method, nil
 	}
-	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (" + repair.SetupCommand() +
-		" creates it), and that pg_hba.conf has a line such as", []string{line}
+	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (" + repair.SetupCommand() + " creates it)" + method, nil
 }
 
 // sentIAMToken reports whether the password of a failed connection was an RDS IAM token.

@@ -37,6 +37,9 @@ func TestForgottenAtTheFirstStart(t *testing.T) {
 			cfg.Connect = as(db.DSN, test.user)
 			_, err := openSession(t, cfg)
 			refusedForConfiguration(t, err, test.want)
+			if strings.Contains(err.Error(), "CLIENT-ADDRESS") {
+				t.Errorf("a line for pg_hba.conf does not repair this: %v", err)
+			}
 		})
 	}
 }

@@ -99,6 +99,9 @@ func (f *Facts) readTables(ctx context.Context, conn *pgx.Conn, cfg *Config) err
 			f.Tables = append(f.Tables, t)
 		}
 	}
+	if !slices.ContainsFunc(f.Tables, func(t Table) bool { return t.Chosen }) {
+		f.withSchema = dbstate.WithSchema(all, cfg.Tables.IncludeTables.Match)
+	}
 	err = f.readMembers(ctx, conn)
 	for _, read := range []func(context.Context, *pgx.Conn) error{f.readRights, f.readColumns} {
 		if err == nil && len(f.Tables) > 0 {
@@ -218,6 +221,9 @@ func (j *judge) tables() {
 }
 
 func (j *judge) noTable() error {
+	if len(j.withSchema) > 0 {
+		return replication.Configuration.Problem(repair.ReasonNoTable, "no table of database %q matches %s%s", j.Database, j.cfg.Tables, dbstate.SchemaAdvice(j.withSchema))
+	}
 	missing := fmt.Sprintf("no table of database %q matches %s; set %s to your table, or create one",
 		j.Database, j.cfg.Tables, repair.Option("table.include.list"))
 	if j.cfg.sharded() { // which -setup does not support

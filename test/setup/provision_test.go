@@ -278,7 +278,8 @@ func TestSetupRejectsBeforeAnyChange(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t, newest(t), "CREATE TABLE outbox_events (id uuid)")
 	for options, want := range map[string]string{
-		"": "has public.outbox_events",
+		"":                                  "has public.outbox_events",
+		"-table.include.list outbox_events": "write public.outbox_events",
 		"-table.include.list 'tenant_.*[.]outbox'":                          "no table matches",
 		"-table.include.list public.o -setup.application.role nobody":       `role "nobody" does not exist`,
 		"-setup.url " + strings.Replace(d.db.DSN, d.db.Name, "postgres", 1): `names database "postgres"`,

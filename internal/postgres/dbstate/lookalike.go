@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // RankedTablesSQL selects the oid, schema, name and likelihood of every table outside the system schemas.
@@ -68,4 +70,21 @@ func Candidates(tables []RankedTable) []RankedTable {
 // Pattern returns the entry of table.include.list that selects a table.
 func Pattern(name Name) string {
 	return strings.ReplaceAll(regexp.QuoteMeta(name.Schema)+"."+regexp.QuoteMeta(name.Table), ",", `\,`)
+}
+
+// WithSchema returns the entries of table.include.list for the tables that the list names without their schema. The
+// list is matched against schema.table, so "outbox" selects nothing, and advice to create a table would be wrong.
+func WithSchema(all []Relation, listMatches func(name string) bool) (entries []string) {
+	for _, r := range all {
+		if r.IsTable() && !r.Partition && listMatches(r.Table) && !listMatches(r.Schema+"."+r.Table) {
+			entries = append(entries, Pattern(r.Name))
+		}
+	}
+	slices.Sort(entries)
+	return entries[:min(len(entries), maxCandidates)]
+}
+
+// SchemaAdvice completes "no table matches LIST" with a result of WithSchema.
+func SchemaAdvice(entries []string) string {
+	return ", because a name in " + repair.Option("table.include.list") + " must include the schema; write " + strings.Join(entries, " or ")
 }

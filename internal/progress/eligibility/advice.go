@@ -17,6 +17,13 @@ import (
 
 // noTable explains that no table matches the options, and lists the likely ones.
 func noTable(ctx context.Context, conn *pgx.Conn, c *progress.Config) error {
+	relations, err := dbstate.Relations(ctx, dbstate.On(conn))
+	if err != nil {
+		return err
+	}
+	if entries := dbstate.WithSchema(relations, c.Tables.IncludeTables.Match); len(entries) > 0 {
+		return noTableProblem(fmt.Errorf("no table matches %s%s", c.Tables, dbstate.SchemaAdvice(entries)))
+	}
 	all, err := dbstate.RankTables(ctx, conn)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/IBM/sarama"
@@ -25,7 +26,7 @@ func (n *notes) brokers(ctx context.Context) {
 	if err != nil && len(s.Brokers) == 0 {
 		return
 	}
-	n.endpoints("brokers", s.Brokers, false)
+	n.endpoints("brokers", explainAdvertised(s.Brokers, n.Kafka.BootstrapServers), false)
 	n.judge("idempotent write", s.Identity, "the principal is authorized for idempotent writes")
 	if n.Transactions.Enabled() {
 		n.transactions(ctx)
@@ -37,6 +38,16 @@ func (n *notes) brokers(ctx context.Context) {
 	if err != nil {
 		n.fail("topics", err)
 	}
+}
+
+// explainAdvertised says where a failing address comes from, unless the user has configured it.
+func explainAdvertised(brokers []kafka.Endpoint, bootstrap []string) []kafka.Endpoint {
+	for i, broker := range brokers {
+		if broker.Err != nil && !slices.Contains(bootstrap, broker.Addr) {
+			brokers[i].Err = fmt.Errorf("%w; this address comes from the broker's advertised.listeners, and clients must be able to connect to it", broker.Err)
+		}
+	}
+	return brokers
 }
 
 // mostTopics are looked at in detail; a pattern may match thousands.

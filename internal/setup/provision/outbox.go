@@ -58,6 +58,9 @@ func (p *planner) chooseOutboxes() error {
 		return fmt.Errorf("table %s does not exist, but the database has %s; set %s to the table to use or create",
 			p.Script.Tables[0], joinNames(similar), repair.Option("table.include.list"))
 	case len(p.wanted) == 0 && !p.Filter.None:
+		if entries := dbstate.WithSchema(p.relations, p.Filter.IncludeTables.Match); len(entries) > 0 {
+			return fmt.Errorf("no table matches %s%s", p.Filter, dbstate.SchemaAdvice(entries))
+		}
 		return fmt.Errorf("no table matches %s; create one first, or give %s a name like schema.table to create",
 			p.Filter, repair.Option("table.include.list"))
 	}
