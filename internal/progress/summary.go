@@ -23,6 +23,8 @@ type Summary struct {
 	// Fresh reports that nothing proves the rows' starting position: no relay has stored progress,
 	// and the setup did not find a first start.
 	Fresh bool
+	// Unstarted reports that no relay has stored progress, whatever the setup found.
+	Unstarted bool
 	// RecoverySetUp reports that the setup or an earlier relay has turned slot recovery on.
 	RecoverySetUp bool
 	// SlotRecorded reports that a row can hold the slot's continuity.
@@ -48,9 +50,10 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 	// One row with progress is enough: the others belong to tables that were added later.
 	err = pgsession.Tx{LockTimeout: 5 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, `SELECT coalesce((array_agg(mode ORDER BY `+droppedSQL+`, version = 0, mode DESC) FILTER (WHERE name = $1))[1], ''),
-				coalesce(bool_and(`+fresh+`) FILTER (WHERE name = $1), false), coalesce(bool_or(`+recovery+`), false), count(*) > 0
+				coalesce(bool_and(`+fresh+`) FILTER (WHERE name = $1), false), coalesce(bool_or(`+recovery+`), false), count(*) > 0,
+				coalesce(bool_and(fresh) FILTER (WHERE name = $1), false)
 			FROM `+s.Table.SQL()+` WHERE name IN ($1, $2)`, s.Relay, SlotRowName(s.Relay)).
-			Scan(&sum.Mode, &sum.Fresh, &sum.RecoverySetUp, &sum.SlotRecorded)
+			Scan(&sum.Mode, &sum.Fresh, &sum.RecoverySetUp, &sum.SlotRecorded, &sum.Unstarted)
 	})
 	switch {
 	case pgsession.IsLockTimeout(err):

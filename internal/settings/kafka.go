@@ -51,7 +51,8 @@ func (s *Settings) declareErrors(g *options.Group) {
 	s.declareRetryLimits(g)
 	options.Parsed(g, &e.FailUnexpanded, "expand.json.failure", "pass", "how to handle a payload that cannot be expanded: pass sends it as a string, like Debezium; fail treats the event as undeliverable", is("fail"), options.OneOf("pass", "fail"))
 	options.Parsed(g, &e.Skip.Place, "skip.lsn", "", "skip the event at this `LSN` and index, such as 16/B374D848#2; copy it from the error that stopped the relay", pipeline.ParsePlace)
-	g.String(&e.Skip.ID, "skip.id", "", "skip the event with this `id`; if skip.lsn is also set, both must match")
+	g.String(&e.Skip.ID, "skip.id", "", "skip the events with these `ids`: one id, "+
+		`a JSON list such as ["a","b"], or, if the id column is a uuid or an integer, a comma-separated list. If skip.lsn is also set, both must match`)
 }
 
 // checkErrors completes what the options come to, before the Kafka options are checked. Dead letters are kept out of a topic

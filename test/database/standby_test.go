@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -46,7 +47,10 @@ func promote(t testing.TB, server, standby *pgserver.Server) {
 // awaitRetry waits until the relay has told that it tries again, for a reason and with a word.
 func (p *relay) awaitRetry(t testing.TB, reason, word string) {
 	t.Helper()
-	line := p.Await(t, 0, "replication session lost, connecting again")
+	line, err := p.WaitLog(wait.Context(t, patience), 0, procs.Contains(`"backoff":`))
+	if err != nil {
+		t.Fatal(err)
+	}
 	if !strings.Contains(line.Text, `"reason":"`+reason+`"`) || !strings.Contains(line.Text, word) {
 		t.Errorf("not reason %s and %q in %s", reason, word, line.Text)
 	}

@@ -73,7 +73,7 @@ func TestStopSucceedsWhereNothingIsUnacked(t *testing.T) {
 		}},
 		{"PostgreSQL is away", func(t *testing.T) *proctest.Relay {
 			p := newRig(t, setup{}).launch(t, "-database.url", "postgres://postgres@"+nobody(t)+"/x?sslmode=disable")
-			p.Await(t, 0, "replication session lost, connecting again")
+			p.Await(t, 0, "cannot connect to PostgreSQL, retrying")
 			return p
 		}},
 		{"Kafka is away", func(t *testing.T) *proctest.Relay {

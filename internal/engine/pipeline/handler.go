@@ -37,6 +37,9 @@ type Feed struct {
 	Wait func(ready <-chan struct{}, h replication.Handler) error
 	// Delivered reports that a row was sent before a mode switch. It may be nil.
 	Delivered func(*schema.Relation, []schema.Datum, pglogrepl.LSN) (bool, error)
+	// BacklogRead reports whether the handler has seen all events that were waiting when the source opened, given
+	// the position of the latest commit or keepalive. It is nil for a snapshot.
+	BacklogRead func(read pglogrepl.LSN) bool
 	// Tick is called several times a second. It may be nil.
 	Tick func()
 	// Stopping is closed when a graceful shutdown starts.
@@ -59,6 +62,7 @@ type Handler struct {
 	transaction  replication.Begin
 	row          int // number of the current event in its transaction
 	snapshotRows int
+	read         pglogrepl.LSN // of the latest commit or keepalive
 
 	event    event
 	record   router.Record
@@ -86,11 +90,7 @@ func (e *event) id() []byte {
 
 // NewHandler returns the handler for a session that writes to w.
 func (p *Pipeline) NewHandler(feed Feed, w *queue.Writer) *Handler {
-	h := &Handler{Pipeline: p, feed: feed, writer: w, tables: make(map[*schema.Relation]*table)}
-	if feed.Slot != "" {
-		p.skipper.warnIfPassed(feed.Origin, h.Confirmed(), false)
-	}
-	return h
+	return &Handler{Pipeline: p, feed: feed, writer: w, tables: make(map[*schema.Relation]*table)}
 }
 
 // Begin implements replication.Handler. A zero commit time marks snapshot rows.
@@ -135,7 +135,7 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 	position := h.position(t, before, values)
 	values = t.project(values, &t.newRow)
 	h.startEvent(event{table: t, values: values, position: position})
-	if skipped, err := h.skipper.matches(h.place(), h.event.id()); skipped || err != nil {
+	if skipped, err := h.skipper.matches(h.place(), h.event.id(), &h.event); skipped || err != nil {
 		return err
 	}
 	now := h.clock.now(h.transaction.CommitTime)
@@ -178,7 +178,7 @@ func (h *Handler) Message(m replication.Message) error {
 	if err == nil {
 		id = h.record.ID()
 	}
-	switch skipped, skipErr := h.skipper.matches(h.place(), id); {
+	switch skipped, skipErr := h.skipper.matches(h.place(), id, &h.event); {
 	case skipped || skipErr != nil:
 		return skipErr
 	case err != nil:
@@ -259,7 +259,7 @@ func (h *Handler) Commit(c replication.Commit) error {
 	h.skipper.commit(h.feed.Origin, h.transaction.CommitLSN)
 	if !h.inSnapshot() {
 		h.cfg.Observer.TransactionRead()
-		h.skipper.warnIfPassed(h.feed.Origin, c.CommitLSN, false)
+		h.read = c.EndLSN
 	}
 	return nil
 }
@@ -267,13 +267,14 @@ func (h *Handler) Commit(c replication.Commit) error {
 // Keepalive implements replication.Handler.
 func (h *Handler) Keepalive(end pglogrepl.LSN) error {
 	h.writer.Advance(uint64(end))
-	h.skipper.warnIfPassed(h.feed.Origin, end, true)
+	h.read = end
 	return nil
 }
 
 // Tick implements replication.Handler.
 func (h *Handler) Tick() error {
 	h.clock.expire()
+	h.skipper.warnIfUnmatched(&h.feed, h.read)
 	if h.feed.Tick != nil {
 		h.feed.Tick()
 	}

@@ -2,8 +2,10 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
@@ -23,12 +25,16 @@ var (
 
 // history is what earlier sessions mean for the backoff and the exit code.
 type history struct {
-	monitor    *health.Monitor
-	failureLog *logging.Repeated
+	monitor *health.Monitor
+	// Before the first session, a failure must not be logged as the loss of one.
+	connectLog *logging.Repeated
+	startLog   *logging.Repeated
+	lostLog    *logging.Repeated
 
 	failures    int  // since a session last made progress
 	undelivered int  // events that were read, and that no later session has taken over
 	opened      bool // the latest attempt got as far as a session
+	hadSession  bool // as the leader or as a standby
 	established bool // the configuration has worked once
 
 	standbySince time.Time // zero unless the current attempt waits for another relay
@@ -36,7 +42,12 @@ type history struct {
 
 func newHistory(monitor *health.Monitor, mode polling.Mode, log zerolog.Logger) *history {
 	session := string(mode) + " session"
-	return &history{monitor: monitor, failureLog: logging.NewRepeated(log, session+" lost, connecting again", session+" restored")}
+	return &history{
+		monitor:    monitor,
+		connectLog: logging.NewRepeated(log, "cannot connect to PostgreSQL, retrying", "connected to PostgreSQL"),
+		startLog:   logging.NewRepeated(log, "cannot start the "+session+", retrying", session+" started"),
+		lostLog:    logging.NewRepeated(log, session+" lost, connecting again", session+" restored"),
+	}
 }
 
 // standbySettleTime is how long a relay must be a standby before its failures are over. Just
@@ -45,7 +56,7 @@ const standbySettleTime = 2 * time.Second
 
 // standby records that another relay is responsible for all events now.
 func (h *history) standby(pid int32, name string) {
-	h.established, h.undelivered = true, 0
+	h.hadSession, h.established, h.undelivered = true, true, 0
 	h.monitor.Standby(pid, name)
 	if h.standbySince.IsZero() {
 		h.standbySince = time.Now()
@@ -58,11 +69,13 @@ func (h *history) standby(pid int32, name string) {
 func (h *history) progressed() {
 	h.failures, h.undelivered = 0, 0
 	h.monitor.Progressed()
-	h.failureLog.Recovered()
+	h.connectLog.Recovered()
+	h.startLog.Recovered()
+	h.lostLog.Recovered()
 }
 
 func (h *history) sessionEnded(kind source.Kind, result sessionResult, err error) {
-	h.opened, h.standbySince = true, time.Time{}
+	h.hadSession, h.opened, h.standbySince = true, true, time.Time{}
 	h.undelivered = max(h.undelivered-result.acked, result.unacked)
 	// A snapshot can open and still fail on its configuration, such as snapshot.where.
 	readRows := result.acked+result.unacked > 0 && replication.ClassOf(err) == replication.Transient
@@ -80,11 +93,21 @@ func (h *history) nextDelay(err error) time.Duration {
 	return policy.Delay(h.failures)
 }
 
+func (h *history) failureLog(err error) *logging.Repeated {
+	switch {
+	case h.hadSession:
+		return h.lostLog
+	case errors.As(err, new(*pgconn.ConnectError)):
+		return h.connectLog
+	}
+	return h.startLog
+}
+
 // backOff reports a failure, and waits until the next attempt is due or ctx is done.
 func (h *history) backOff(ctx context.Context, err error) {
 	h.monitor.Failed(err)
 	reason, delay := replication.Reason(err), h.nextDelay(err)
-	h.failureLog.FailedBy(reason, err, func(e *zerolog.Event) {
+	h.failureLog(err).FailedBy(reason, err, func(e *zerolog.Event) {
 		e.Str("reason", reason).Stringer("backoff", delay.Round(time.Millisecond))
 	})
 	backoff.Sleep(ctx, delay) //nolint:errcheck // the session loop checks ctx

@@ -98,6 +98,7 @@ func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort c
 		NoPositions:   info.Kind == source.KindStream && !info.Recovers,
 		Receipts:      r.cfg.Transactions.Enabled(),
 		ReceiptOrigin: info.ReceiptOrigin,
+		BacklogRead:   info.BacklogRead,
 		Stopping:      stop.Done(),
 		Tick: func() {
 			q.WakeIfFenced()

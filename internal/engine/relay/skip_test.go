@@ -80,3 +80,22 @@ func wantNothingSkipped(t *testing.T, run *running) {
 		t.Errorf("%v events count as skipped, though nothing was given up:\n%s", n, run.log)
 	}
 }
+
+// The server's first keepalive precedes the backlog, so it must not count as the end of the search.
+func TestSkipWarnsOnlyAfterTheBacklog(t *testing.T) {
+	t.Parallel()
+	const warning = "has matched no event so far"
+	r := newRig(t, laxTable)
+	run := r.start(t)
+	run.streaming(t)
+	run.stop(t)
+	r.db.Exec(t, `INSERT INTO outbox VALUES ('bad', NULL, 'k', 'T', 'a')`)
+	r.relay.Errors.Skip.ID = "bad"
+	run = r.start(t)
+	run.log.await(t, "event skipped; remove")
+	run.stop(t)
+	if strings.Contains(fmt.Sprint(run.log), warning) {
+		t.Error("a correct skip warns")
+	}
+	r.start(t).log.await(t, warning)
+}

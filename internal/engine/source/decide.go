@@ -27,6 +27,7 @@ type State struct {
 	Slot     SlotState    // not queried without a progress row
 
 	RecoverySetUp bool // whatever the options say
+	Unstarted     bool // no relay has run since the setup; only the log depends on it
 	SlotRecorded  bool // a slot that another program replaced can be detected
 }
 

@@ -117,12 +117,12 @@ func (m *Manager) perform(ctx context.Context, state State) (Source, error) {
 	case Recover:
 		return m.recoverSlot(ctx, state)
 	case Poll, SwitchToReplication:
-		return m.openPoller(ctx, action)
+		return m.openPoller(ctx, action, state.Unstarted)
 	case CheckFirstStart:
 		if err := m.checkFirstStart(ctx); err != nil {
 			return nil, err
 		}
-		return m.openPoller(ctx, action)
+		return m.openPoller(ctx, action, state.Unstarted)
 	case RequireSetup:
 		if m.previous != nil {
 			return m.openUntracked(ctx, fmt.Errorf("progress table %s no longer has a row for %q; %s",

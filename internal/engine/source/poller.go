@@ -16,7 +16,7 @@ import (
 )
 
 // openPoller blocks until this relay holds the lease.
-func (m *Manager) openPoller(ctx context.Context, action Action) (Source, error) {
+func (m *Manager) openPoller(ctx context.Context, action Action, firstStart bool) (Source, error) {
 	config := *m.effective.Polling
 	if action != Poll {
 		// The switch creates its slot without a snapshot, so polling must take it.
@@ -28,34 +28,54 @@ func (m *Manager) openPoller(ctx context.Context, action Action) (Source, error)
 	}
 	m.report.becameLeader("the lease is free")
 	m.memory.Position = replication.Position{} // it belongs to a slot that may be replaced
-	return &poller{Source: polled, settings: m.effective, action: action, report: m.report}, nil
+	return &poller{Source: polled, settings: m.effective, action: action, firstStart: firstStart, report: m.report}, nil
 }
 
 // poller is the Source that queries the outbox tables.
 type poller struct {
 	*polling.Source
-	settings Settings
-	action   Action
-	report   *reporter
+	settings   Settings
+	action     Action
+	firstStart bool // for the log
+	report     *reporter
 
 	consumer   Consumer
 	handedOver bool
 }
 
 func (p *poller) Info() Info {
-	return Info{Kind: KindPolling, Start: uint64(p.Position().Confirmed), ReceiptOrigin: p.ReceiptOrigin}
+	return Info{Kind: KindPolling, Start: uint64(p.Position().Confirmed), ReceiptOrigin: p.ReceiptOrigin, BacklogRead: p.backlogRead}
+}
+
+func (p *poller) backlogRead(pglogrepl.LSN) bool {
+	select {
+	case <-p.CaughtUp():
+		return true
+	default:
+		return false
+	}
 }
 
 func (p *poller) Run(ctx, stop context.Context, c Consumer) error {
 	p.consumer = c
 	p.report.board.attach(p, c)
-	c.Started(func(e *zerolog.Event) { e.Str("mode", string(polling.Polls)) })
+	if p.action != Poll {
+		p.report.pollsUntilSlotIsReady(p.firstStart)
+	}
+	c.Started(p.logFields)
 	if p.action != Poll {
 		defer background(stop, p.switchToReplication)()
 	}
 	err := p.Source.Run(ctx, stop, c.Handler)
 	p.handedOver = stop.Err() == nil
 	return err
+}
+
+func (p *poller) logFields(e *zerolog.Event) {
+	e.Str("mode", string(polling.Polls))
+	if p.action != Poll {
+		e.Str("until", "the replication slot is ready")
+	}
 }
 
 var slotRetry = backoff.Policy{Initial: 500 * time.Millisecond, Max: 5 * time.Second}
@@ -92,7 +112,7 @@ func (p *poller) createSlot(ctx context.Context) error {
 	if err := p.settings.requirePublished(ctx); err != nil {
 		return err
 	}
-	report := switchReporter{reporter: p.report, firstStart: p.action == CheckFirstStart}
+	report := switchReporter{reporter: p.report, unproven: p.action == CheckFirstStart, firstStart: p.firstStart}
 	session, err := start.Open(ctx, p.settings.AfterPolling(), new(start.Memory), report)
 	if err == nil {
 		session.Close()

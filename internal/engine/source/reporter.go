@@ -94,6 +94,15 @@ func (r *reporter) switchBlocked(err error) {
 	r.switchLog.FailedBy(replication.Reason(err), err)
 }
 
+// pollsUntilSlotIsReady explains why a relay polls although nobody has asked for that mode.
+func (r *reporter) pollsUntilSlotIsReady(firstStart bool) {
+	if firstStart {
+		r.log.Info().Msg("first start: the relay polls the outbox until it has created its replication slot, and then changes to replication")
+		return
+	}
+	r.log.Info().Msg("the relay polls the outbox until its replication slot is ready, and then changes to replication")
+}
+
 func (r *reporter) modeChanged(mode polling.Mode) {
 	r.switchLog.Recovered()
 	r.log.Info().Str("mode", string(mode)).Msg("mode changed")
@@ -166,17 +175,21 @@ func (r *reporter) HistoryChanged(before, now replication.Position) {
 // switchReporter reports the creation of a slot while the table is still polled.
 type switchReporter struct {
 	*reporter
-	firstStart bool // polling does not cover the rows from before its setup
+	firstStart bool
+	unproven   bool // polling does not cover the rows from before its setup
 }
 
 func (r switchReporter) SlotCreated(slot string, lsn pglogrepl.LSN, _ int64) {
 	r.observer.SlotCreated()
-	if !r.firstStart {
+	switch {
+	case r.unproven:
+		r.log.Warn().Str("slot", slot).Stringer("lsn", lsn).
+			Msg("replication slot created; rows committed before the polling setup are relayed only by a snapshot")
+	case r.firstStart:
+		r.log.Info().Str("slot", slot).Stringer("lsn", lsn).Msg("replication slot created")
+	default:
 		r.log.Info().Str("slot", slot).Stringer("lsn", lsn).Msg("replication slot created for the mode switch")
-		return
 	}
-	r.log.Warn().Str("slot", slot).Stringer("lsn", lsn).
-		Msg("replication slot created; rows committed before the polling setup are relayed only by a snapshot")
 }
 
 // MayLead is true, because this relay holds the lease.

@@ -47,6 +47,7 @@ func (s *Settings) Inspect(ctx context.Context) (state State, err error) {
 			return cmp.Or(slotErr, err)
 		}
 		state.Recorded, state.Fresh, state.RecoverySetUp, state.SlotRecorded = stored.Mode, stored.Fresh, stored.RecoverySetUp, stored.SlotRecorded
+		state.Unstarted = stored.Unstarted
 		if err != nil || state.Recorded == polling.NoMode {
 			return err
 		}

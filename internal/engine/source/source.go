@@ -36,6 +36,8 @@ type Info struct {
 	Slot  string // empty unless the source reads the WAL
 	// Recovers reports that slot recovery is on.
 	Recovers bool
+	// BacklogRead is pipeline.Feed.BacklogRead. It is nil for a snapshot.
+	BacklogRead func(read pglogrepl.LSN) bool
 	// ReceiptOrigin is polling.Source.ReceiptOrigin. It is nil for other sources.
 	ReceiptOrigin func() receipt.Origin
 }

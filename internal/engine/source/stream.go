@@ -111,7 +111,8 @@ type stream struct {
 var errReadyToPoll = errors.New("polling can take over")
 
 func (s *stream) Info() Info {
-	return Info{Kind: KindStream, Start: uint64(s.Position().Confirmed), Slot: s.settings.Replication.Slot, Recovers: s.settings.Recover}
+	return Info{Kind: KindStream, Start: uint64(s.Position().Confirmed), Slot: s.settings.Replication.Slot, Recovers: s.settings.Recover,
+		BacklogRead: func(read pglogrepl.LSN) bool { return read >= s.walEnd }}
 }
 
 func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
