@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -65,7 +66,17 @@ func (s Store) contains(setSQL string) string {
 // Undelivered returns an SQL expression: the table has a row that meets condition and is not
 // Delivered. It uses the index on the position. The table must have a progress row.
 func (s Store) Undelivered(tableSQL string, oid uint32, condition string) string {
+	return s.undeliveredAmong(allPositionsSQL, tableSQL, oid, condition)
+}
+
+// UndeliveredExcept is Undelivered without some positions, which the caller must search itself.
+func (s Store) UndeliveredExcept(except cursor.Ranges, tableSQL string, oid uint32, condition string) string {
+	among := allPositionsSQL + " - " + replication.Literal(string(except.Multirange())) + "::int8multirange"
+	return s.undeliveredAmong(among, tableSQL, oid, condition)
+}
+
+func (s Store) undeliveredAmong(positionsSQL, tableSQL string, oid uint32, condition string) string {
 	return fmt.Sprintf(`EXISTS (SELECT FROM (SELECT %s AS lo, %s AS hi FROM %s p, unnest(%s - %s) r WHERE p.outbox = %d::oid) pending,
 		LATERAL (SELECT FROM %s WHERE %[8]s BETWEEN pending.lo AND pending.hi AND (%[9]s) ORDER BY %[8]s LIMIT 1) found)`,
-		lowestSQL, highestSQL, s.rowsSQL(), allPositionsSQL, deliveredSQL, oid, tableSQL, replication.Quote(s.Position), condition)
+		lowestSQL, highestSQL, s.rowsSQL(), positionsSQL, deliveredSQL, oid, tableSQL, replication.Quote(s.Position), condition)
 }

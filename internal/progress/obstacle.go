@@ -64,6 +64,12 @@ func (s Store) FindObstacle(ctx context.Context, conn *pgx.Conn, row *Row) (none
 	case idle, seen.Lowest != 0 && seen.Lowest <= row.Done+1, row.State.Origin != t.Origin:
 		return none, nil
 	}
+	if seen.Lowest == 0 && seen.Ceiling <= row.Done {
+		lowest, err := t.LowestRow(ctx, conn, cursor.Ranges{{Lo: seen.Ceiling + 1, Hi: row.Done + 1}})
+		if lowest != 0 || err != nil {
+			return none, err
+		}
+	}
 	// The table was empty at the checkpoint, and the next position has no row.
 	now, err := t.Activity(ctx, conn)
 	if err != nil || now.Deleted <= row.State.Activity.Deleted && now.Storage == row.State.Activity.Storage {

@@ -81,7 +81,13 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	if err := s.advanceHead(ctx, o, seen); err != nil {
 		return err
 	}
-	s.reportVanished(o, seen.Last, activity)
+	caughtUp, err := s.searchVacant(ctx, o, seen, h)
+	if err != nil {
+		return err
+	}
+	if caughtUp { // until then, pruned rows would count as evidence that events were deleted
+		s.reportVanished(o, seen.Last, activity)
+	}
 	o.stale = o.stale || head != o.head.current || baseline != o.vanished.baseline
 	o.auditDue = o.auditDue || !o.vanished.settled() || seen.Last != o.read.Done
 	o.changes.moved = o.changes.moved || seen.Highest != 0
@@ -143,9 +149,32 @@ func (s *Source) notePruned(o *outbox, seen *cursor.Observation, h replication.H
 			return err
 		}
 	}
-	if last := seen.Vacant(&o.read); last > o.read.Vacated() {
-		o.vanished.rowsPruned(o.read.CoveredUpTo(last))
-		return s.note(entry{of: o, at: last, kind: vacated}, h)
+	return s.vacate(o, seen.Vacant(&o.read), h)
+}
+
+// searchVacant continues notePruned beyond the positions that the observation has examined, by one
+// step. It reports whether it has reached the oldest row.
+func (s *Source) searchVacant(ctx context.Context, o *outbox, seen *cursor.Observation, h replication.Handler) (complete bool, _ error) {
+	unexamined := seen.Unexamined(&o.read)
+	if unexamined.Len() <= 0 || s.handover.lsn != 0 {
+		return true, nil
 	}
-	return nil
+	var last int64
+	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+		last, complete, err = o.numbered.SearchUp(ctx, s.conn, unexamined)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	return complete, s.vacate(o, last, h)
+}
+
+// vacate notes that the table has no row up to last.
+func (s *Source) vacate(o *outbox, last int64, h replication.Handler) error {
+	if last <= o.read.Vacated() {
+		return nil
+	}
+	o.vanished.rowsPruned(o.read.CoveredUpTo(last))
+	return s.note(entry{of: o, at: last, kind: vacated}, h)
 }

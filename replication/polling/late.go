@@ -2,17 +2,20 @@ package polling
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
 	sweepEvery = 500 * time.Millisecond
-	// sweepRanges is the number of skipped ranges that one step of a sweep probes.
-	sweepRanges = 1024
+	// sweepRanges and sweepPositions bound what one step of a sweep probes or reads.
+	sweepRanges    = 1024
+	sweepPositions = 16_384
+	// widePassEvery is the shortest interval between the starts of two passes over the wide ranges.
+	widePassEvery = 5 * time.Second
 	// sweepShare limits sweeping to one part in this many of the relay's time.
 	sweepShare = 20
 	// recentRanges is the number of skipped ranges that every read probes.
@@ -21,16 +24,30 @@ const (
 
 // sweep cycles through the skipped positions in search of late rows. No lock announces such a
 // row, because its number was fetched in an earlier transaction. The zero value starts a
-// complete pass, which precedes any other read.
+// complete pass over the narrow ranges, which precedes any other read.
 type sweep struct {
 	after      int64 // where the next step begins
 	background bool  // the first pass is complete
 	requested  bool  // another one is needed
 	nextAt     time.Time
+	wide       wideSearch
+}
+
+// wideSearch cycles through the wide ranges that pruning leaves. Dead rows can make a pass take
+// any number of steps, so no read waits for it.
+type wideSearch struct {
+	rest      cursor.Ranges // what the current pass has yet to search
+	requested bool          // another pass is needed
+	beganAt   time.Time
+	completed bool // at least one pass
 }
 
 func (w *sweep) due(now time.Time) bool {
-	return (!w.background || w.requested || w.after != 0) && !now.Before(w.nextAt)
+	return (!w.background || w.requested || w.after != 0 || w.wide.due(now)) && !now.Before(w.nextAt)
+}
+
+func (w *wideSearch) due(now time.Time) bool {
+	return len(w.rest) > 0 || w.requested && now.Sub(w.beganAt) >= widePassEvery
 }
 
 // sweepSkipped takes one step of the sweep, if it is due, and sends the rows that it finds.
@@ -40,25 +57,36 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 		return noRows, nil
 	}
 	rest := o.read.Skipped.EndingAfter(o.sweep.after)
+	narrow, _ := rest[:min(len(rest), sweepRanges)].Split()
+	in := scope{narrow.Within(o.sweep.after+1, o.read.Done).Lowest(sweepPositions), noNewRows}
 	var next int64
-	if len(rest) > sweepRanges {
-		rest = rest[:sweepRanges]
-		next = rest.Max()
+	if in.ranges.Max() < rest.Max() {
+		next = in.ranges.Max()
 	}
-	in := scope{slices.Clone(rest), noNewRows}
 	in.ranges.Add(o.recentlySkipped()...)
 	found, err := o.peek(ctx, s.conn, in)
 	if err != nil {
 		return noRows, err
 	}
+	late, err := s.searchWide(ctx, o, found)
+	if err != nil {
+		return noRows, err
+	}
+	if late != 0 { // higher rows must wait for the rows between
+		in.ranges = in.ranges.Within(1, late)
+		in.ranges.Add(o.read.Skipped.Within(late, o.read.Done).Lowest(sweepPositions)...)
+	}
 	pause := max(sweepEvery, sweepShare*min(time.Since(started), sweepEvery))
+	if s.handover.final { // the switch waits for the search
+		pause = time.Since(started)
+	}
 
 	result := noRows
-	if found {
+	if found || late != 0 {
 		if valid, err := s.fetch(ctx, o, in, h); !valid || s.batch.rows() == 0 {
 			return moreRows, err
 		}
-		if err := s.send(o, h); err != nil || s.batch.full() {
+		if err := s.send(o, h); err != nil || s.batch.full() || late != 0 {
 			return moreRows, err
 		}
 		result = allRows
@@ -72,6 +100,35 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 	return result, nil
 }
 
+// searchWide takes one step through the wide ranges, if it is due, and returns the position of a late row, or 0.
+// If a narrow range has a row, it does not wait, because rows that were restored together must be sent in order.
+func (s *Source) searchWide(ctx context.Context, o *outbox, urgent bool) (late int64, _ error) {
+	w, now := &o.sweep.wide, time.Now()
+	w.requested = w.requested || o.sweep.requested
+	// A pass keeps the positions with which it began. A late row splits its range, which makes the
+	// positions below it narrow, possibly after the sweep has passed them.
+	if len(w.rest) == 0 && (!w.completed || urgent || w.due(now)) {
+		_, w.rest = o.read.Skipped.Split()
+		w.requested, w.beganAt = false, now
+	}
+	if w.rest = o.read.Skipped.Intersect(w.rest); len(w.rest) > 0 {
+		var rest cursor.Ranges
+		err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+			late, rest, err = o.numbered.SearchDown(ctx, s.conn, w.rest, "true")
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+		w.rest = rest
+	}
+	w.completed = w.completed || len(w.rest) == 0
+	return late, nil
+}
+
+// swept reports whether every skipped position has been searched since the sweep was reset.
+func (o *outbox) swept() bool { return len(o.read.Skipped) == 0 || o.sweep.wide.completed }
+
 // recentlySkipped returns the ranges in which a late row is most likely. Reading them together
 // with new rows keeps such a row ahead of the next event of its key.
 func (o *outbox) recentlySkipped() cursor.Ranges {
@@ -79,7 +136,8 @@ func (o *outbox) recentlySkipped() cursor.Ranges {
 		return nil
 	}
 	skipped := o.read.Skipped.EndingAfter(o.read.Vacated())
-	return skipped[max(0, len(skipped)-recentRanges):]
+	narrow, _ := skipped[max(0, len(skipped)-recentRanges):].Split()
+	return narrow
 }
 
 func (o *outbox) warnLate(position int64) {

@@ -62,6 +62,8 @@ func (s *Source) visit(ctx, stop context.Context, o *outbox, h replication.Handl
 	if err != nil || late == moreRows {
 		return late, err
 	}
+	// The stream will not deliver a late row that was committed before the switch was requested.
+	s.interrupted = s.interrupted || s.handover.final && !o.swept()
 	if o.idle() {
 		o.ages.drained(o.changes.readAt)
 		o.streak = 0

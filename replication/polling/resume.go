@@ -51,7 +51,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 			return err
 		}
 		o.head.current = cmp.Or(o.head.current, seen.Head(&o.acked))
-		o.auditDue = seen.Last != row.Done || !o.vanished.settled()
+		o.auditDue = seen.Last != row.Done || !o.vanished.settled() || seen.Unexamined(&o.acked).Len() > 0
 		return s.warnAboutOlderRows(ctx, o, row)
 	})
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Source) completeState(ctx context.Context, o *outbox, stored progress.S
 	}
 	o.vanished.start(&o.acked, seen.Last, baseline, activity)
 	if o.acked.Anchor == nil {
-		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, cursor.Range{Lo: 1, Hi: o.acked.Settled()}, s.cfg.EventColumns)
+		o.acked.Anchor, err = o.numbered.FindAnchor(ctx, s.conn, cursor.Range{Lo: o.acked.Vacated() + 1, Hi: o.acked.Settled()}, s.cfg.EventColumns)
 	}
 	return err
 }

@@ -42,7 +42,7 @@ type Source struct {
 	unacquired atomic.Pointer[eligibility.Table] // a new table whose progress row could not be acquired
 	incomplete bool                              // some table has a progress row, but is not polled
 
-	interrupted bool // a lock has kept this round from reading some table
+	interrupted bool // a lock or an unfinished search has kept this round from reading all of some table
 	locksAt     time.Time
 
 	batch      batch

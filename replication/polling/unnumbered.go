@@ -39,11 +39,19 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.
 	}
 	condition := o.numbered.UnnumberedSQL()
 	var found int64
+	var searched bool
 	// The index orders equal positions by their place in the table, so new rows usually come first.
 	sql := o.numbered.SQL(`SELECT count(*) FROM (SELECT xmin, $position FROM $outbox WHERE $position < 1
 		ORDER BY $position DESC LIMIT $limit) newest WHERE `, "$limit", strconv.Itoa(maxUnnumbered)) + condition
 	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error {
-		return s.conn.QueryRow(ctx, sql, pgsession.Mode(s.conn, sql)).Scan(&found)
+		// LIMIT does not count pruned rows, and they cannot be searched in steps, because they share their position.
+		slow, err := cursor.UnlessSlow(ctx, s.conn, func() error {
+			return s.conn.QueryRow(ctx, sql, pgsession.Mode(s.conn, sql)).Scan(&found)
+		})
+		if searched = !slow; slow {
+			found = u.found
+		}
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("look for rows of %s with a position below 1: %w", o, err)
@@ -54,6 +62,6 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.
 			o.numbered.SQL(`UPDATE $outbox SET $position = DEFAULT WHERE `)+condition)).
 			Msg("rows that were written after the setup have a position below 1, and are not sent")
 	}
-	*u = unnumbered{searched: true, inserted: now.Inserted, nextAt: time.Now().Add(unnumberedShare * time.Since(started)), found: found}
+	*u = unnumbered{searched: searched, inserted: now.Inserted, nextAt: time.Now().Add(unnumberedShare * time.Since(started)), found: found}
 	return nil
 }

@@ -39,9 +39,8 @@ type probe struct {
 	awaited  int64 // a sample from before the open writers were listed
 	settled  int64 // no open transaction holds a position up to here
 
-	suspect  *suspect
-	sweepDue bool
-	sweptAt  time.Time
+	suspect *suspect
+	sweep
 
 	trust      *trust
 	unnumbered bool // rows without a position were acknowledged since trust began
@@ -99,7 +98,7 @@ func (s *Session) readSequences(ctx context.Context) error {
 		return err
 	}
 	for i, t := range tables {
-		t.due = t.due || values[i] != t.signal || values[i] == cursor.Unreadable || t.warning != nil
+		t.due = t.due || values[i] != t.signal || values[i] == cursor.Unreadable || t.warning != nil || t.vacating
 		t.signal = values[i]
 	}
 	return nil
@@ -135,7 +134,7 @@ func (s *Session) compare(ctx context.Context, acked pglogrepl.LSN) (missing *ta
 		switch {
 		case t.trust != nil && passed(t.trust.barrier, acked):
 			step = s.coverOnTrust
-		case t.trust == nil && (t.cursor.Settled() < t.sample || t.sweeps() || len(t.absentSettled) > 0):
+		case t.trust == nil && (t.cursor.Settled() < t.sample || t.sweeps() || t.searches() || len(t.absentSettled) > 0):
 			step = s.probe
 		default:
 			continue
@@ -201,24 +200,10 @@ func (p *probe) writersEnded() {
 	}
 }
 
-// sweepEvery bounds how often the skipped positions of a busy table are searched for late rows.
-const sweepEvery = 10 * time.Second
-
-func (t *table) sweeps() bool {
-	return t.sweepDue && t.suspect == nil && len(t.cursor.Skipped) > 0 && time.Since(t.sweptAt) >= sweepEvery
-}
-
 // probe looks for rows that the cursor does not cover, and closes the gaps that have none.
 func (s *Session) probe(ctx context.Context, t *table) (err error) {
-	if t.sweeps() {
-		late, err := s.db.lowestRow(ctx, t.numbered, t.cursor.Skipped)
-		if err != nil {
-			return err
-		}
-		t.sweptAt, t.sweepDue = time.Now(), late != 0
-		if late != 0 {
-			t.suspect, t.sweptAt = &suspect{position: late}, time.Time{}
-		}
+	if err := s.sweepSkipped(ctx, t); err != nil {
+		return err
 	}
 	if t.lowest, err = s.db.lowestRow(ctx, t.numbered, t.open(t.sample).Within(1, t.sample)); err != nil {
 		return err

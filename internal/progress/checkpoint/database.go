@@ -37,6 +37,8 @@ type database interface {
 	check(ctx context.Context, t *table) (*cursor.Observation, *cursor.Reset, error)
 	activity(ctx context.Context, t *cursor.Table) (cursor.Activity, error)
 	lowestRow(ctx context.Context, t *cursor.Table, among cursor.Ranges) (int64, error)
+	searchDown(ctx context.Context, t *cursor.Table, among cursor.Ranges) (found int64, rest cursor.Ranges, _ error)
+	searchUp(ctx context.Context, t *cursor.Table, in cursor.Range) (emptyTo int64, complete bool, _ error)
 	unused(ctx context.Context, t *cursor.Table, in cursor.Range) (cursor.Ranges, error)
 	findSkipped(ctx context.Context, t *cursor.Table, last int64) (cursor.Ranges, error)
 	findAnchor(ctx context.Context, t *cursor.Table, in cursor.Range) (*cursor.Anchor, error)
@@ -166,6 +168,14 @@ func (c *connection) activity(ctx context.Context, t *cursor.Table) (cursor.Acti
 
 func (c *connection) lowestRow(ctx context.Context, t *cursor.Table, among cursor.Ranges) (int64, error) {
 	return t.LowestRow(ctx, c.conn, among)
+}
+
+func (c *connection) searchDown(ctx context.Context, t *cursor.Table, among cursor.Ranges) (int64, cursor.Ranges, error) {
+	return t.SearchDown(ctx, c.conn, among, "true")
+}
+
+func (c *connection) searchUp(ctx context.Context, t *cursor.Table, in cursor.Range) (int64, bool, error) {
+	return t.SearchUp(ctx, c.conn, in)
 }
 
 func (c *connection) unused(ctx context.Context, t *cursor.Table, in cursor.Range) (cursor.Ranges, error) {

@@ -147,7 +147,7 @@ func (s *server) describe(_ context.Context, table uint32) (*cursor.Table, error
 func (s *server) check(_ context.Context, t *table) (*cursor.Observation, *cursor.Reset, error) {
 	o := s.of(t.numbered)
 	s.clock++
-	seen := &cursor.Observation{Last: o.sequence, Now: cursor.Horizon{Oldest: s.clock, Next: s.clock}}
+	seen := &cursor.Observation{Last: o.sequence, Ceiling: o.sequence, Now: cursor.Horizon{Oldest: s.clock, Next: s.clock}}
 	if rows := o.positions(cursor.Range{Lo: t.cursor.Vacated() + 1, Hi: o.sequence}); len(rows) > 0 {
 		seen.Lowest = rows[0]
 	}
@@ -171,6 +171,21 @@ func (s *server) lowestRow(_ context.Context, t *cursor.Table, among cursor.Rang
 		return rows[0], nil
 	}
 	return 0, nil
+}
+
+func (s *server) searchDown(ctx context.Context, t *cursor.Table, among cursor.Ranges) (int64, cursor.Ranges, error) {
+	found, err := s.lowestRow(ctx, t, among)
+	if found == 0 {
+		among = nil
+	}
+	return found, among, err
+}
+
+func (s *server) searchUp(_ context.Context, t *cursor.Table, in cursor.Range) (int64, bool, error) {
+	if rows := s.of(t).positions(in); len(rows) > 0 {
+		return rows[0] - 1, true, nil
+	}
+	return in.Hi, true, nil
 }
 
 func (s *server) unused(_ context.Context, t *cursor.Table, in cursor.Range) (unused cursor.Ranges, _ error) {

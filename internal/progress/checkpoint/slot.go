@@ -150,10 +150,14 @@ func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *pro
 	if err != nil || reset != nil || seen.Last > row.Done {
 		return true, err
 	}
-	uncovered := slices.Clone(row.Gaps)
-	uncovered.Add(row.Skipped...)
-	position, err := t.LowestRow(ctx, conn, uncovered)
-	return position != 0, err
+	uncovered, wide := row.Skipped.Split()
+	uncovered.Add(row.Gaps...)
+	if position, err := t.LowestRow(ctx, conn, uncovered); position != 0 || err != nil {
+		return true, err
+	}
+	// Dead rows may keep one step from searching all pruned positions. A needless recovery loses nothing.
+	_, rest, err := t.SearchDown(ctx, conn, wide, "true")
+	return len(rest) > 0, err
 }
 
 // Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.

@@ -39,6 +39,7 @@ type table struct {
 	// Signs of a change, which make a visit due.
 	due       bool
 	redefined bool
+	vacating  bool // the search for the oldest row is incomplete
 	signal    int64
 	entry     progress.Entry
 
@@ -150,6 +151,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	}
 	t.sweepDue = t.sweepDue || t.found != nil
 	wasMixed := t.mixed
+	t.vacating = false
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
 	case t.mixed: // the stream is unaffected
@@ -162,9 +164,9 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	case t.cursor.Anchor != nil && !seen.HasAnchor():
 		t.warning = errors.New(progress.AnchorDeleted(t.numbered))
 	case t.based && !t.expectsRows() && s.Past(s.ledger.confirmed()): // until then, the filter needs the polled positions
-		t.cursor.Vacate(seen.Vacant(&t.cursor))
+		err = s.vacate(ctx, t, seen)
 	}
-	return seen, nil
+	return seen, err
 }
 
 // rebase discards the cursor. The new one takes every position up to last on trust.

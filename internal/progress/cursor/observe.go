@@ -26,13 +26,17 @@ type Horizon struct {
 // Observation is a table's state around a cursor, as ObserveSQL returns it.
 type Observation struct {
 	Last    int64   // one less than the sequence's next value
-	Lowest  int64   // lowest position above Cursor.Vacated, or 0
+	Lowest  int64   // lowest position above Cursor.Vacated and up to Ceiling, or 0
 	Highest int64   // highest position above Cursor.Done, or 0
 	Now     Horizon // the observation's own snapshot
 	// Definition changes with the table's identity, its columns and its sequence's options.
 	Definition string
-	// Rows are the anchor's row and those before it, highest first.
+	// Rows are the anchor's row and those before it, highest first. If there is none down to Floor, they
+	// are rows up to Ceiling, which is where a table that was emptied and renumbered has its new ones.
 	Rows []ObservedRow
+	// The positions between Ceiling and Floor were not examined, because any number of them may be dead rows.
+	Ceiling int64
+	Floor   int64
 }
 
 // ObservedRow is a row at or below the cursor.
@@ -57,11 +61,18 @@ const DefinitionSQL = `concat($table_oid::oid,
 	ARRAY(SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = $table_oid AND attnum > 0 ORDER BY attnum),
 	(SELECT xmin FROM pg_catalog.pg_sequence WHERE seqrelid = $sequence_oid))`
 
-// The lower bounds keep the scans away from the dead index entries of pruned rows.
+// observedPositions bounds the dead index entries of pruned rows that one scan of an observation can meet.
+const observedPositions = 10_000
+
 const observeSQL = `SELECT json_build_object(
-	'rows', (SELECT json_agg(r) FROM (SELECT $position AS position, xmin::text AS xid, $match AS isanchor FROM $outbox
-		WHERE $position BETWEEN $bottom AND $top ORDER BY 1 DESC LIMIT $depth) r),
-	'lowest', (SELECT $position FROM $outbox WHERE $position > $vacated ORDER BY 1 LIMIT 1),
+	'rows', coalesce(
+		(SELECT json_agg(r) FROM (SELECT $position AS position, xmin::text AS xid, $match AS isanchor FROM $outbox
+			WHERE $position BETWEEN $floor AND $top ORDER BY 1 DESC LIMIT $depth) r),
+		(SELECT json_agg(r) FROM (SELECT $position AS position, xmin::text AS xid FROM $outbox
+			WHERE $position > $vacated AND $position <= least($ceiling, $floor - 1) ORDER BY 1 DESC LIMIT $depth) r)),
+	'lowest', (SELECT $position FROM $outbox WHERE $position > $vacated AND $position <= $ceiling ORDER BY 1 LIMIT 1),
+	'ceiling', $ceiling,
+	'floor', $floor,
 	'highest', (SELECT $position FROM $outbox WHERE $position > $done ORDER BY 1 DESC LIMIT 1),
 	'last', $last,
 	'now', json_build_object('oldest', pg_snapshot_xmin(pg_current_snapshot())::text, 'next', pg_snapshot_xmax(pg_current_snapshot())::text,
@@ -79,7 +90,8 @@ func (t *Table) ObserveSQL(c *Cursor, depth Depth) (sql string, params [][]byte)
 	top := c.top()
 	sql = t.SQL(observeSQL,
 		"$match", t.matchSQL(c.Anchor, bind),
-		"$bottom", position(max(1, min(top, c.Vacated()+1))),
+		"$floor", position(max(1, min(top, c.Vacated()+1), top-observedPositions+1)),
+		"$ceiling", position(c.Vacated()+observedPositions),
 		"$top", position(top),
 		"$depth", strconv.Itoa(int(depth)),
 		"$vacated", position(c.Vacated()),
@@ -121,10 +133,24 @@ func (o *Observation) HasAnchor() bool {
 
 // Vacant returns the argument for c.Vacate. The observation must have been made with c.
 func (o *Observation) Vacant(c *Cursor) int64 {
+	return min(o.emptyTo(), c.Settled())
+}
+
+// emptyTo returns the position up to which the observation has found no row above Cursor.Vacated.
+func (o *Observation) emptyTo() int64 {
 	if o.Lowest == 0 {
-		return c.Settled()
+		return o.Ceiling
 	}
-	return min(o.Lowest-1, c.Settled())
+	return o.Lowest - 1
+}
+
+// Unexamined returns the positions after Vacant that may be vacant too. Table.SearchUp can tell.
+// The observation must have been made with c.
+func (o *Observation) Unexamined(c *Cursor) Range {
+	if o.Lowest != 0 {
+		return Range{1, 0}
+	}
+	return Range{max(o.Ceiling, c.Vacated()) + 1, c.Settled()}
 }
 
 // Pruned returns the covered positions among and above the observed rows that have lost their
@@ -132,12 +158,16 @@ func (o *Observation) Vacant(c *Cursor) int64 {
 // The observation must have been made with c.
 func (o *Observation) Pruned(c *Cursor) (pruned Ranges) {
 	hi := c.top()
-	for _, r := range o.Rows {
+	rows := slices.DeleteFunc(slices.Clone(o.Rows), func(r ObservedRow) bool { return r.Position < o.Floor })
+	for _, r := range rows {
 		pruned.Add(c.covered(Range{r.Position + 1, hi})...)
 		hi = r.Position - 1
 	}
-	if o.Lowest == 0 || o.Lowest > hi { // Vacant stops at the first gap
+	switch {
+	case o.emptyTo() >= hi: // Vacant stops at the first gap
 		pruned.Add(c.covered(Range{c.Settled() + 1, hi})...)
+	case len(rows) < int(Shallow): // the scan has reached Floor
+		pruned.Add(c.covered(Range{o.Floor, hi})...)
 	}
 	return pruned
 }

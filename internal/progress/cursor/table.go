@@ -177,13 +177,20 @@ type Activity struct {
 	Storage  int64 `json:"storage"` // changes with TRUNCATE and with the set of partitions
 }
 
-// LowestRow returns the lowest position of a set that has a row, or 0.
+// firstRowsSQL finds the first row in each range of a set.
+const firstRowsSQL = `FROM unnest($1::text::int8multirange) r, LATERAL (SELECT $position::int8 FROM $outbox
+	WHERE $position >= lower(r) AND $position < upper(r) AND $condition ORDER BY $position LIMIT 1) found(at)`
+
+// LowestRow returns the lowest position of a set that has a row, or 0. A set that may have many pruned positions needs SearchDown.
 func (t *Table) LowestRow(ctx context.Context, conn *pgx.Conn, among Ranges) (position int64, err error) {
+	return t.lowestRowWhere(ctx, conn, among, "true")
+}
+
+func (t *Table) lowestRowWhere(ctx context.Context, conn *pgx.Conn, among Ranges, condition string) (position int64, err error) {
 	if len(among) == 0 {
 		return 0, nil
 	}
-	err = conn.QueryRow(ctx, t.SQL(`SELECT coalesce(min(at), 0) FROM unnest($1::text::int8multirange) r,
-		LATERAL (SELECT $position::int8 FROM $outbox WHERE $position >= lower(r) AND $position < upper(r) ORDER BY $position LIMIT 1) found(at)`),
+	err = conn.QueryRow(ctx, t.SQL(`SELECT coalesce(min(at), 0) `+firstRowsSQL, "$condition", condition),
 		string(among.Multirange())).Scan(&position)
 	if err != nil {
 		return 0, fmt.Errorf("look for undelivered rows in %s: %w", t.Name, err)
