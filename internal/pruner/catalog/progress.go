@@ -100,21 +100,30 @@ func (p Progress) Describe(ctx context.Context, conn *pgx.Conn, tables []*Table)
 }
 
 // Delivered reports whether a relay has delivered every row of the transactions below horizon, all of which have ended.
-func (p Progress) Delivered(ctx context.Context, conn *pgx.Conn, t *Table, relay string, horizon proof.XID) (done bool, err error) {
+// It leaves out the wide ranges of pruned positions, which may be full of dead rows. It returns those, and its
+// result holds only if a search finds no such row in them.
+func (p Progress) Delivered(ctx context.Context, conn *pgx.Conn, t *Table, relay string, horizon proof.XID) (done bool, unsearched cursor.Ranges, err error) {
 	if _, err := conn.Exec(ctx, indexLookupsSQL); err != nil {
-		return false, fmt.Errorf("configure the planner: %w", err)
+		return false, nil, fmt.Errorf("configure the planner: %w", err)
 	}
 	store := p.Store(relay, t)
 	reason, err := store.VerifyDescribed(ctx, conn, t.OID, t.numbered)
 	if err != nil {
-		return false, err
+		return false, nil, err
 	}
 	if reason != "" {
-		return false, replication.Transient.Problem(ReasonUntrusted,
+		return false, nil, replication.Transient.Problem(ReasonUntrusted,
 			"not pruning %s: relay %s has not confirmed its current positions (%s); see the relay's log", t.Name, relay, reason)
 	}
-	if err := conn.QueryRow(ctx, "SELECT NOT "+store.Undelivered(t.SQL(), t.OID, horizon.Before())).Scan(&done); err != nil {
-		return false, fmt.Errorf("compare %s with the progress of relay %s: %w", t.Name, relay, err)
+	rows, err := store.Load(ctx, conn)
+	if err != nil {
+		return false, nil, err
 	}
-	return done, nil
+	if len(rows) > 0 && t.PositionIndexed { // without an index, each step of a search would scan the table
+		_, unsearched = rows[0].Skipped.Split()
+	}
+	if err := conn.QueryRow(ctx, "SELECT NOT "+store.UndeliveredExcept(unsearched, t.SQL(), t.OID, horizon.Before())).Scan(&done); err != nil {
+		return false, nil, fmt.Errorf("compare %s with the progress of relay %s: %w", t.Name, relay, err)
+	}
+	return done, unsearched, nil
 }

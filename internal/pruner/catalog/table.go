@@ -39,6 +39,8 @@ type Table struct {
 	RowSecurity bool // policies apply to this role
 	HasPosition bool
 	HasPayload  bool
+	// PositionIndexed reports that the position is never NULL, comes from a sequence, and has an index.
+	PositionIndexed bool
 
 	state    *dbstate.Table
 	numbered *cursor.Table // see Progress.Describe
@@ -69,6 +71,8 @@ func ReadTables(ctx context.Context, conn *pgx.Conn, oids []uint32, columns Colu
 			HasPosition: t.Position.Meets(dbstate.ForPruning),
 			HasPayload:  slices.Contains(t.Columns, columns.Payload),
 			state:       t,
+
+			PositionIndexed: t.Position.Meets(dbstate.ForSetup) && t.Position.Indexed,
 		}
 	}
 	return tables, err

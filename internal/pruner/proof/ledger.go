@@ -86,6 +86,15 @@ type Slot struct {
 type Mark struct {
 	At time.Time `json:"at"`
 	To XID       `json:"to"`
+	// Highest bounds the positions of those transactions' rows, if it is known. It only says where
+	// to look for expired rows, and is no part of the proof.
+	Highest *Position `json:"highest,omitempty"`
+}
+
+// Position is a value of a position column.
+type Position struct {
+	Column string `json:"column"`
+	Value  int64  `json:"value"`
 }
 
 // Ledger is what is known of a table. It is stored as JSON.
@@ -283,6 +292,16 @@ func (l *Ledger) EndedBefore(at time.Time) XID {
 	}
 	l.Marks = slices.Delete(l.Marks, 0, i)
 	return l.Marks[0].To
+}
+
+// HighestBefore returns a bound on a column's values in the rows of the transactions below to, if a mark has one.
+func (l *Ledger) HighestBefore(to XID, column string) (highest int64, known bool) {
+	for _, m := range l.Marks {
+		if m.To >= to && m.Highest != nil && m.Highest.Column == column {
+			return m.Highest.Value, true
+		}
+	}
+	return 0, false
 }
 
 // Confirmed returns the transaction ID that all relays had passed at the newest mark, or 0.

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -64,7 +65,7 @@ func (r *round) mark(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.each(ctx, r.outboxes(), func(s *pass, _ context.Context) error { return s.finishMark(after, goal) })
+	r.each(ctx, r.outboxes(), func(s *pass, ctx context.Context) error { return s.finishMark(ctx, after, goal) })
 	return nil
 }
 
@@ -162,9 +163,7 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 	for _, name := range s.cfg.names() {
 		done := s.seen[name].Confirmed >= g.end
 		if s.seen[name].Stamp == proof.Polls {
-			done, err = query(ctx, &s.session, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
-				return s.cfg.Progress.Delivered(ctx, conn, s.table, name, g.Horizon)
-			})
+			done, err = s.deliveredBy(ctx, name, g.Horizon)
 		}
 		if replication.Reason(err) == catalog.ReasonUntrusted { // the relay may resolve it
 			s.late = err
@@ -184,6 +183,34 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 	return nil
 }
 
+// deliveredBy reports whether a relay with a progress row has delivered every row of the transactions below horizon.
+func (s *pass) deliveredBy(ctx context.Context, relay string, horizon proof.XID) (done bool, err error) {
+	var unsearched cursor.Ranges
+	err = s.transact(ctx, func(ctx context.Context) (err error) {
+		done, unsearched, err = s.cfg.Progress.Delivered(ctx, s.conn, s.table, relay, horizon)
+		return err
+	})
+	if err != nil || !done || s.searched[relay] {
+		return done, err
+	}
+	// Those transactions have ended, so none of their rows can appear in a position that an earlier step has searched.
+	for pace := s.newPacer(); len(unsearched) > 0; {
+		var late int64
+		err := s.byPosition(ctx, func(ctx context.Context) (err error) {
+			late, unsearched, err = s.positions().SearchDown(ctx, s.conn, unsearched, horizon.Before())
+			return err
+		})
+		if err != nil || late != 0 {
+			return false, err
+		}
+		if err := pace.step(ctx, backoff.Sleep); err != nil {
+			return false, err
+		}
+	}
+	s.searched[relay] = true
+	return true, nil
+}
+
 // errInterrupted is an ordinary event, such as a relay's first start, after which the next pass works.
 var errInterrupted = errors.New("changed during the pass")
 
@@ -193,7 +220,7 @@ func sameSource(a, b proof.Sighting) bool {
 }
 
 // finishMark records the goal in the ledger if the relays have reached it, and the evidence has not changed meanwhile.
-func (s *pass) finishMark(v *view, g goal) error {
+func (s *pass) finishMark(ctx context.Context, v *view, g goal) error {
 	if s.late != nil {
 		return nil
 	}
@@ -207,5 +234,5 @@ func (s *pass) finishMark(v *view, g goal) error {
 	if broken := s.ledger.Finish(s.seen, g.Horizon, g.At, s.cfg.Retention/marksPer); broken != nil {
 		return replication.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))
 	}
-	return nil
+	return s.boundMark(ctx)
 }

@@ -34,6 +34,7 @@ type pass struct {
 	layout   *catalog.Layout
 	evidence *proof.Evidence           // from before the mark
 	seen     map[string]proof.Sighting // the relays once they had passed the mark; nil until then
+	searched map[string]bool           // relays whose pruned positions have no row from before the mark
 
 	until    proof.XID // only rows of transactions below it can be expired
 	aged     string    // SQL that holds for expired rows
@@ -47,6 +48,9 @@ type pass struct {
 	late              error // why nothing new was proven; rows with an earlier proof are still deleted
 	err               error // what ended the pass
 }
+
+// queryCanceled is the SQLSTATE of a statement timeout.
+const queryCanceled = "57014"
 
 // prepare checks the table and loads what is known of it.
 func (s *pass) prepare(ctx context.Context) (err error) {
@@ -78,6 +82,7 @@ func (s *pass) prepare(ctx context.Context) (err error) {
 		s.aged, s.safe = s.rowTime.before(s.cutoff()), "true"
 		return nil
 	}
+	s.searched = map[string]bool{}
 	return s.transact(ctx, s.loadLedger)
 }
 
@@ -131,7 +136,8 @@ func (s *pass) work(ctx context.Context, parts []catalog.Partition) error {
 	}
 	s.logResult()
 	measure := func(ctx context.Context) error { return s.measure(ctx, all) }
-	if err := s.transact(ctx, measure); !isLocked(err) { // the metrics can wait for the next pass
+	// The metrics can wait for the next pass. The search for the oldest row times out if very many dead rows precede it.
+	if err := s.transact(ctx, measure); !isLocked(err) && !hasCode(err, queryCanceled) {
 		return err
 	}
 	return nil

@@ -20,14 +20,17 @@ import (
 // the same pages of all leaves, because privileges on a table do not extend to its partitions by name.
 func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 	width := max(1, s.cfg.BatchPages/max(1, len(leaves)))
-	var starts []int
-	err := s.scan(ctx, func(ctx context.Context) (err error) {
-		starts, err = s.planWalk(ctx, leaves, width)
-		return err
-	})
+	starts, planned, err := s.planByPosition(ctx, leaves, width)
+	if err == nil && !planned {
+		err = s.scan(ctx, func(ctx context.Context) (err error) {
+			starts, err = s.planWalk(ctx, leaves, width)
+			return err
+		})
+	}
 	if err != nil {
 		return err
 	}
+	pace := s.newPacer()
 	defer s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = false, s.deleted, 0 })
 	var progressLog loglimit.Limiter
 	progressLog.Allow(time.Now()) // a short walk logs no progress
@@ -36,6 +39,7 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		remaining := s.deleted * int64(len(starts)-i) / int64(max(1, i))
 		s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = true, s.deleted, remaining })
 		pages := pageRange{leaves: leaves, from: page, to: page + width}
+		deletedBefore := s.deleted
 		err := s.prunePages(ctx, pages)
 		switch {
 		case isLocked(err) && locked == nil:
@@ -45,6 +49,11 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		case hasCode(err, foreignKeyViolation):
 			referenced = err
 		case err != nil:
+			return err
+		}
+		if s.deleted > deletedBefore { // prunePages has paused
+			pace = s.newPacer()
+		} else if err := pace.step(ctx, s.pause); err != nil {
 			return err
 		}
 		if progressLog.Allow(time.Now()) {
