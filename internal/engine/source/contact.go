@@ -44,6 +44,8 @@ func (v *view) unreachable() error {
 // because it is then blocked in a query.
 func (m *Manager) logContact(ctx context.Context) {
 	log := logging.NewRepeated(m.cfg.Log, "PostgreSQL is unreachable or not responding", "PostgreSQL responds again")
+	stalled := logging.NewRepeated(m.cfg.Log,
+		"PostgreSQL responds, but the query or connection that reads events is stalled; see pg_stat_activity", "reading is no longer stalled")
 	for lastInContact := time.Now(); backoff.Sleep(ctx, contactLogInterval) == nil; {
 		v := m.board.read()
 		err := v.unreachable()
@@ -53,9 +55,14 @@ func (m *Manager) logContact(ctx context.Context) {
 			if time.Since(v.contactAt) < sampleInterval {
 				log.Recovered()
 			}
+			if v.reader != nil {
+				stalled.Recovered()
+			}
 		case v.isHeldBack(): // a lease cannot be renewed without the synchronous standby, which is logged
-		case max(time.Since(v.contactAt), time.Since(lastInContact)) > explanationTime:
+		case time.Since(v.contactAt) > explanationTime:
 			log.Failed(err)
+		case time.Since(lastInContact) > explanationTime: // the watcher has had a response since the lease expired
+			stalled.Failed(err)
 		}
 	}
 }
