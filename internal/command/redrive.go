@@ -39,11 +39,17 @@ func resendDeadLetters(ctx context.Context, s *settings.Settings, p daemon.Proce
 	if err := reader.Connect(ctx, kafkaConnectTimeout); err != nil {
 		return err
 	}
-	if r.redrive, err = verify.NewRedrive(ctx, auditConfig(s, reader, r.terminal)); err != nil {
+	config := auditConfig(s, reader, p.Stderr)
+	config.MaxRecordBytes = s.Kafka.MaxRequestSize
+	config.Skipping = s.Set.Text("skip.id") != "" || s.Set.Text("skip.lsn") != ""
+	if r.redrive, err = verify.NewRedrive(ctx, config); err != nil {
 		return adviseReadACL(err, s.Kafka.Security)
 	}
+	if err := r.reportRemoved(ctx); err != nil {
+		return err
+	}
 	if r.redrive.Empty() {
-		_, err := fmt.Fprintf(p.Stdout, "The topic %s has no dead letters, so there is nothing to resend.\n", s.Kafka.DeadLetters.Topic)
+		_, err := fmt.Fprintf(p.Stdout, "The topic %s has no dead letters, so this command has nothing to resend.\n", s.Kafka.DeadLetters.Topic)
 		return err
 	}
 	plan, err := r.sendDeadLetters(ctx)
@@ -53,6 +59,35 @@ func resendDeadLetters(ctx context.Context, s *settings.Settings, p daemon.Proce
 	if err == nil && plan.Deferred > 0 {
 		return replication.Human.Problem("record", "%d further dead letters did not fit into this run; run it again", plan.Deferred)
 	}
+	if err == nil && plan.Unsendable > 0 {
+		return replication.Human.Problem("record", "%d events still cannot be sent and remain in the dead-letter topic %s, the first for %s; %s",
+			plan.Unsendable, s.Kafka.DeadLetters.Topic, plan.UnsendableExamples[0].Reason, unsendableAdvice)
+	}
+	return err
+}
+
+// unsendableAdvice recommends an UPDATE, which works here because a resend reads the table. The relay itself reads the
+// event from the WAL, as it was inserted.
+const unsendableAdvice = "fix the cause, and run this command again. If the application wrote a wrong value, " +
+	"correct the row with an UPDATE that keeps its id, because a resend reads the row as it is now"
+
+// reportRemoved keeps a successful redrive from being taken for proof that no event is missing.
+func (r *redriver) reportRemoved(ctx context.Context) error {
+	compacted, err := r.redrive.Compacted(ctx)
+	if err != nil {
+		return err
+	}
+	var removal string
+	switch {
+	case r.redrive.Expired():
+		removal = "Kafka has removed the oldest dead letters from the topic %s"
+	case compacted:
+		removal = "The topic %s is compacted, so Kafka may have removed all but the last dead letter of each key"
+	default:
+		return nil
+	}
+	_, err = fmt.Fprintf(r.process.Stdout, removal+". This command cannot find their events. "+
+		"Run -verify true, which reports any that are missing and prints the command that resends them.\n", r.settings.Kafka.DeadLetters.Topic)
 	return err
 }
 
@@ -106,6 +141,15 @@ func describeRedrive(s *settings.Settings, plan *verify.Plan, rows *verify.Repla
 	var b strings.Builder
 	if plan.Gone > 0 {
 		fmt.Fprintf(&b, "%d dead letters cannot be resent, because their rows are gone or they have no id.\n", plan.Gone)
+	}
+	if plan.Unsendable > 0 {
+		fmt.Fprintf(&b, "%d dead letters still cannot be sent. They are left out, and the later events of their keys are not repeated for them:\n", plan.Unsendable)
+		for _, e := range plan.UnsendableExamples {
+			fmt.Fprintf(&b, "  id %.200q of %s: %s\n", e.ID, e.Table, e.Reason)
+		}
+	}
+	if len(topics) == 0 && plan.Unsendable > 0 {
+		return b.String()
 	}
 	if len(topics) == 0 {
 		return b.String() + "No row's event is only in the dead-letter topic, so there is nothing to resend.\n"

@@ -66,8 +66,8 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 // deadLettersError does not suggest -resend dead-letters, which skips an event that its topic already has.
 func deadLettersError(s *settings.Settings, result relay.Resent) error {
 	dead := result.DeadLetters
-	return replication.Human.Problem("record", "%d of %d events went to the dead-letter topic %s, the last for %s; fix the cause, and run this command again",
-		dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason)
+	return replication.Human.Problem("record", "%d of %d events went to the dead-letter topic %s, the last for %s; %s",
+		dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason, unsendableAdvice)
 }
 
 var errUnconfirmed = errors.New("nothing was sent; answer yes, or add -resend.confirm")

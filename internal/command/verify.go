@@ -79,7 +79,8 @@ func audit(ctx context.Context, s *settings.Settings, p daemon.Process, command 
 	}
 	terminal := terminalOnly(p.Stderr)
 	defer fmt.Fprint(terminal, eraseLine)
-	config := auditConfig(s, reader, terminal)
+	config := auditConfig(s, reader, p.Stderr)
+	config.Full = strings.EqualFold(strings.TrimSpace(s.Verify.Where), "true")
 	config.Source, config.Command, config.OrderBy = database, command, source.Replication.Selection.OrderBy
 	return verify.Run(ctx, config)
 }
@@ -104,16 +105,24 @@ func auditedDatabase(ctx context.Context, s *settings.Settings, where string) (v
 	}, nil
 }
 
-func auditConfig(s *settings.Settings, reader verify.Kafka, terminal io.Writer) verify.Config {
-	return verify.Config{
+func auditConfig(s *settings.Settings, reader verify.Kafka, stderr io.Writer) verify.Config {
+	terminal := terminalOnly(stderr)
+	config := verify.Config{
 		Kafka:           reader,
 		DeadLetterTopic: s.Kafka.DeadLetters.Topic,
 		Connector:       s.Kafka.DeadLetters.Connector,
 		EventColumns:    []string{s.Router.RouteByField, s.Router.EventPayload},
 		EventTime:       s.Router.EventTimestamp != "",
 		Envelope:        envelopeFormat(s),
-		Progress:        func(progress verify.Progress) { fmt.Fprint(terminal, eraseLine, progress) },
+		Warn: func(text string) {
+			fmt.Fprint(terminal, eraseLine)
+			fmt.Fprintln(stderr, "warning:", text)
+		},
 	}
+	if terminal != io.Discard {
+		config.Progress = func(progress verify.Progress) { fmt.Fprint(terminal, eraseLine, progress) }
+	}
+	return config
 }
 
 // bareID matches a condition that is probably an event's id.

@@ -18,8 +18,15 @@ type census struct {
 type censusPartition struct {
 	kafkaread.Partition
 	offsets kafkaread.Range
-	owned   []uint64 // a bit set, from offsets.Start
+	owned   bitSet // by the offset from offsets.Start
+	closed  bitSet // those that need no resend, and so no audit; see triage.go
 }
+
+type bitSet []uint64
+
+func newBitSet(size int64) bitSet { return make(bitSet, size/64+1) }
+func (s bitSet) add(i int64)      { s[i/64] |= 1 << (i % 64) }
+func (s bitSet) has(i int64) bool { return s[i/64]&(1<<(i%64)) != 0 }
 
 func newCensus(ctx context.Context, cfg Config) (*census, error) {
 	partitions, err := cfg.deadLetterPartitions(ctx)
@@ -32,7 +39,7 @@ func newCensus(ctx context.Context, cfg Config) (*census, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.partitions = append(c.partitions, censusPartition{Partition: p, offsets: offsets, owned: make([]uint64, (offsets.End-offsets.Start)/64+1)})
+		c.partitions = append(c.partitions, censusPartition{Partition: p, offsets: offsets, owned: newBitSet(offsets.Len()), closed: newBitSet(offsets.Len())})
 	}
 	return c, nil
 }
@@ -41,20 +48,38 @@ func (c *census) empty() bool {
 	return !slices.ContainsFunc(c.partitions, func(p censusPartition) bool { return p.offsets.Start < p.offsets.End })
 }
 
-func (c *census) setOwned(partition int32, offset int64) {
-	if int(partition) >= len(c.partitions) {
-		return
+// truncated reports that Kafka has deleted the oldest dead letters.
+func (c *census) truncated() bool {
+	return slices.ContainsFunc(c.partitions, func(p censusPartition) bool { return p.offsets.Start > 0 })
+}
+
+// find returns the partition of a dead letter and its index there, or nil if the census does not cover it.
+func (c *census) find(partition int32, offset int64) (*censusPartition, int64) {
+	if c == nil || int(partition) >= len(c.partitions) {
+		return nil, 0
 	}
 	if p := &c.partitions[partition]; p.offsets.Start <= offset && offset < p.offsets.End {
-		i := offset - p.offsets.Start
-		p.owned[i/64] |= 1 << (i % 64)
+		return p, offset - p.offsets.Start
+	}
+	return nil, 0
+}
+
+func (c *census) setOwned(d *deadLetter) {
+	if p, i := c.find(int32(d.partition), d.offset); p != nil {
+		p.owned.add(i)
 	}
 }
 
-// wroteDeadLetter reports false if the headers name another relay, which shares the topic.
-func (c *census) wroteDeadLetter(rec *router.Record) bool {
-	name := rec.Header("__connect.errors.connector.name")
-	return name == nil || string(name.Value) == c.connector
+func (c *census) setClosed(d *deadLetter) {
+	if p, i := c.find(int32(d.partition), d.offset); p != nil {
+		p.closed.add(i)
+	}
+}
+
+// isClosed may be called on nil.
+func (c *census) isClosed(partition int32, offset int64) bool {
+	p, i := c.find(partition, offset)
+	return p != nil && p.closed.has(i)
 }
 
 // countUnowned counts the dead letters of one event once, for the first maxMarks events.
@@ -63,12 +88,12 @@ func (c *census) countUnowned(ctx context.Context, kafka Kafka, h hasher) (count
 	var rec router.Record
 	for _, p := range c.partitions {
 		err := kafka.Read(ctx, p.Partition, p.offsets, func(fetched kafkaread.Record) error {
-			if i := fetched.Offset - p.offsets.Start; p.owned[i/64]&(1<<(i%64)) != 0 {
+			if p.owned.has(fetched.Offset - p.offsets.Start) {
 				return nil
 			}
 			convert(fetched, &rec)
 			event := h.chain(h.chain(h.id(rec.ID()), rec.Key), rec.Value)
-			if c.wroteDeadLetter(&rec) && !seen[event] {
+			if writtenBy(c.connector, &rec) && !seen[event] {
 				count++
 				if len(seen) < maxMarks {
 					seen[event] = true

@@ -1,24 +1,32 @@
 package verify
 
 import (
+	"cmp"
 	"iter"
 	"math/bits"
 	"slices"
+	"sort"
 )
 
-// event is what an audit keeps of a row: 56 bytes without pointers.
+// event is what an audit keeps of a row: 72 bytes, without pointers and without anything of its payload but hashes.
 type event struct {
-	id      uint64 // hash of the id header
-	key     uint64 // hash of topic and key
-	rank    int64
-	content uint32 // hash of key, value and headers
-	txn     uint32
-	created uint32
-	target  uint32 // index into audit.targets
-	arrival uint32 // orders the events by their first record that -resend did not write; 0 without one
-
-	lastRecord uint32 // orders the events by their last record
+	id         uint64 // hash of the id header
+	key        uint64 // hash of topic and key
+	rank       int64
+	row        uint32 // its index in scan order
+	content    uint32 // hash of key, value and headers
+	txn        uint32
+	created    uint32
+	target     uint32 // index into audit.targets
 	deadLetter uint32 // hash of the dead letter that it would have
+	sighting
+}
+
+// sighting is what the records that were read say about an event.
+type sighting struct {
+	arrival    uint64 // the number of its first record that -resend did not write; 0 without one
+	lastRecord uint64 // the number of its last record
+	arrivedIn  uint32 // the partition of that first record, as an index into audit.targets
 
 	found        bool // a record has its id
 	equal        bool // and one such record has its content
@@ -26,64 +34,115 @@ type event struct {
 	resentLast   bool // -resend wrote its last record
 }
 
-// chunk is a bounded run of rows with an open-addressing index by id. A Go map would double its size.
-type chunk struct {
-	events   []event
-	slots    []uint32 // index into events plus one; 0 is free
-	arrivals uint32
-	records  uint32 // that belong to an event
-	// otherKeys is a bit set of the keys of records that are not an original delivery of these events.
-	// A false positive only turns a missing event into an undecidable one.
-	otherKeys []uint64
+// eventOrder is an order in which an audit visits its events.
+type eventOrder int
+
+const (
+	unsorted  eventOrder = iota
+	byKey                // and within a key, from the oldest event to the newest
+	byArrival            // which is offset order within a partition
+)
+
+func (o eventOrder) less(a, b *event) bool {
+	switch {
+	case o == byArrival:
+		return a.arrival < b.arrival
+	case a.key != b.key:
+		return a.key < b.key
+	}
+	return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival)) < 0
 }
 
-func newChunk(rows int) chunk {
-	const keySetWords = 1 << 20
-	return chunk{
-		events:    make([]event, 0, rows),
-		slots:     make([]uint32, 1<<bits.Len(uint(rows+rows/2))),
-		otherKeys: make([]uint64, keySetWords),
+// chunk holds events in memory, with an open-addressing index by id. A Go map would double its size.
+type chunk struct {
+	events []event
+	slots  []uint32 // index into events plus one; 0 is free. It is empty while the index is out of date.
+}
+
+func (c *chunk) reset() { c.events, c.slots = c.events[:0], c.slots[:0] }
+
+func (c *chunk) add(e event) {
+	c.events = append(c.events, e)
+	if 3*len(c.events) > 2*len(c.slots) {
+		c.reindex()
+		return
+	}
+	c.index(len(c.events) - 1)
+}
+
+func (c *chunk) reindex() {
+	size := 1 << bits.Len(uint(len(c.events)+len(c.events)/2))
+	c.slots = slices.Grow(c.slots[:0], size)[:size]
+	clear(c.slots)
+	for i := range c.events {
+		c.index(i)
 	}
 }
 
-func (c *chunk) full() bool { return len(c.events) == cap(c.events) }
-
-func (c *chunk) reset() {
-	c.events, c.arrivals, c.records = c.events[:0], 0, 0
-	clear(c.slots)
-	clear(c.otherKeys)
-}
-
-func (c *chunk) add(e event) {
+func (c *chunk) index(i int) {
 	mask := uint64(len(c.slots) - 1)
-	slot := e.id & mask
+	slot := c.events[i].id & mask
 	for c.slots[slot] != 0 {
 		slot = (slot + 1) & mask
 	}
-	c.events = append(c.events, e)
-	c.slots[slot] = uint32(len(c.events))
+	c.slots[slot] = uint32(i + 1)
 }
 
-// withID yields the indexes of the events with an id. Different topics may share one.
-func (c *chunk) withID(id uint64) iter.Seq[int] {
-	return func(yield func(int) bool) {
+// withID yields the events with an id. Different topics may share one.
+func (c *chunk) withID(id uint64) iter.Seq[*event] {
+	return func(yield func(*event) bool) {
+		if len(c.slots) == 0 {
+			c.reindex()
+		}
 		mask := uint64(len(c.slots) - 1)
 		for slot := id & mask; c.slots[slot] != 0; slot = (slot + 1) & mask {
-			if i := int(c.slots[slot] - 1); c.events[i].id == id && !yield(i) {
+			if e := &c.events[c.slots[slot]-1]; e.id == id && !yield(e) {
 				return
 			}
 		}
 	}
 }
 
-func (c *chunk) hasAbsent() bool {
-	return slices.ContainsFunc(c.events, func(e event) bool { return !e.found })
+func (c *chunk) sort(order eventOrder) {
+	sort.Sort(eventSorter{events: c.events, order: order})
+	c.slots = c.slots[:0]
 }
 
-func (c *chunk) addOtherKey(key uint64) {
-	c.otherKeys[key/64%uint64(len(c.otherKeys))] |= 1 << (key % 64)
+// eventSorter compares events in place. slices.SortFunc would copy both for each comparison.
+type eventSorter struct {
+	events []event
+	order  eventOrder
 }
 
-func (c *chunk) hasOtherKey(key uint64) bool {
-	return c.otherKeys[key/64%uint64(len(c.otherKeys))]&(1<<(key%64)) != 0
+func (s eventSorter) Len() int           { return len(s.events) }
+func (s eventSorter) Less(i, j int) bool { return s.order.less(&s.events[i], &s.events[j]) }
+func (s eventSorter) Swap(i, j int)      { s.events[i], s.events[j] = s.events[j], s.events[i] }
+
+// cursor returns the next event, which is valid until the next call, or nil after the last one.
+type cursor func() *event
+
+func (c *chunk) cursor() cursor {
+	next := 0
+	return func() *event {
+		if next == len(c.events) {
+			return nil
+		}
+		next++
+		return &c.events[next-1]
+	}
+}
+
+// keySet is a set of key hashes that has false positives, but a fixed size.
+type keySet []uint64
+
+func (s *keySet) add(key uint64) {
+	const words = 1 << 20
+	if *s == nil {
+		*s = make(keySet, words)
+	}
+	(*s)[key/64%words] |= 1 << (key % 64)
+}
+
+func (s keySet) has(key uint64) bool {
+	return s != nil && s[key/64%uint64(len(s))]&(1<<(key%64)) != 0
 }

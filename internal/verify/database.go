@@ -2,14 +2,12 @@ package verify
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
@@ -46,6 +44,8 @@ type sourceTable struct {
 	shard  string // SQL condition, or empty
 	rel    *schema.Relation
 	router *pipeline.RowRouter
+
+	scanned positionRange // includes the position of each row of the current or latest scan
 }
 
 // OpenDatabase takes the snapshot. The caller must Close it.
@@ -81,22 +81,6 @@ func (d *Database) addTable(ctx context.Context, found *start.Table) (err error)
 	}
 	d.tables = append(d.tables, t)
 	return t.findOrder(ctx, d.snapshot.Conn(), found.OID, d.cfg.Polling.Position)
-}
-
-// Scan implements Source.
-func (d *Database) Scan(ctx context.Context, visit func(*Row) error) error {
-	selection := d.cfg.Replication.Selection
-	selection.OrderBy = "" // ranks give the order without a sort
-	for _, t := range d.tables {
-		err := d.scanTable(ctx, t, selection, visit)
-		if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
-			return replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Count implements Source.

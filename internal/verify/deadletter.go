@@ -11,6 +11,37 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
+// deadLetter is what an audit keeps of a dead letter until it is matched. It has no pointers.
+type deadLetter struct {
+	recordPlace // partition is the partition's number
+	id          uint64
+	intended    uint64 // hash of the topic that it was routed to; 0 if it names none
+	asRecord    uint32 // its hash, if it is a rejected record
+	asRow       uint32 // and if it is an unroutable row
+	foreign     bool   // its headers name another relay, which shares the topic
+}
+
+func (a *audit) newDeadLetter(p kafkaread.Partition, offset int64, rec *router.Record) deadLetter {
+	d := deadLetter{
+		recordPlace: recordPlace{offset: offset, timestamp: rec.Timestamp, partition: uint32(p.ID), resent: rec.Header(ResentHeader) != nil},
+		id:          a.hasher.id(rec.ID()),
+		asRecord:    a.hasher.rejectedRecord(rec),
+		asRow:       a.hasher.rejectedRow(rec, a.cfg.EventColumns),
+		foreign:     !writtenBy(a.cfg.Connector, rec),
+	}
+	stage, intended := rec.Header("__connect.errors.stage"), rec.Header("__connect.errors.topic")
+	if stage != nil && intended != nil && string(stage.Value) != kafka.StageRoute {
+		d.intended = a.hasher.topic(string(intended.Value))
+	}
+	return d
+}
+
+// writtenBy reports false if a dead letter's headers name another relay.
+func writtenBy(connector string, rec *router.Record) bool {
+	name := rec.Header("__connect.errors.connector.name")
+	return name == nil || string(name.Value) == connector
+}
+
 // deadLetterPartitions returns none if the relay has not created the topic yet.
 func (c *Config) deadLetterPartitions(ctx context.Context) ([]kafkaread.Partition, error) {
 	if c.DeadLetterTopic == "" {
@@ -35,9 +66,11 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 			return err
 		}
 		err = a.cfg.Kafka.Read(ctx, p, offsets, func(fetched kafkaread.Record) error {
-			convert(fetched, &rec)
-			a.addDeadLetter(locationOf(p, fetched, &rec), &rec)
-			return nil
+			a.meter.countRecord()
+			if convert(fetched, &rec); rec.ID() != nil && !a.census.isClosed(p.ID, fetched.Offset) {
+				a.addDeadLetter(a.newDeadLetter(p, fetched.Offset, &rec), reasonOf(&rec))
+			}
+			return a.spill.failure()
 		})
 		if err != nil {
 			return err
@@ -46,60 +79,71 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 	return nil
 }
 
-func (a *audit) addDeadLetter(at Location, rec *router.Record) {
-	a.count(&a.progress.Records)
-	if rec.ID() == nil {
+func (a *audit) addDeadLetter(d deadLetter, reason string) {
+	if a.spill == nil {
+		a.matchDeadLetter(&d, reason)
 		return
 	}
-	owners := a.matchDeadLetter(rec)
+	a.spill.deadLetters.add(bucketOf(d.id), d)
+	a.order = unsorted
+}
+
+func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
+	owners := a.ownersOf(d)
 	if len(owners) == 0 {
 		// The options or the row may have been fixed since. That proves too little for an audit,
 		// but it is worth showing, and at worst costs a redrive a duplicate.
-		owners = a.undeliveredWithID(rec)
-		if a.census != nil && !a.census.wroteDeadLetter(rec) {
+		owners = a.undeliveredWithID(d.id)
+		if a.census != nil && d.foreign {
 			return
 		}
 	}
-	for _, i := range owners {
-		e := &a.chunk.events[i]
+	for _, e := range owners {
 		if a.census != nil {
 			e.deadLettered = true
-			a.census.setOwned(at.Partition, at.Offset)
+			a.census.setOwned(d)
 		}
-		if a.located != nil && !e.found {
-			a.located.addDeadLetter(len(a.verdicts)+i, at, rec)
+		if e.found {
+			continue
+		}
+		if e.deadLettered && !a.redrive {
+			a.followDeadLetter(e, d)
+		}
+		if a.located != nil {
+			a.located.addDeadLetter(int(e.row), d.location(kafkaread.Partition{Topic: a.cfg.DeadLetterTopic, ID: int32(d.partition)}), reason)
 		}
 	}
 }
 
-// matchDeadLetter matches by id and content, because ids are unique only within a table. If the dead
-// letter names a valid topic, that must match too. It returns the indexes of the events that it may stand for.
-func (a *audit) matchDeadLetter(rec *router.Record) (owners []int) {
-	stage, intended := rec.Header("__connect.errors.stage"), rec.Header("__connect.errors.topic")
-	routed := stage != nil && intended != nil && string(stage.Value) != kafka.StageRoute
-	for i := range a.chunk.withID(a.hasher.id(rec.ID())) {
-		e := &a.chunk.events[i]
-		topic := a.targets[e.target].topic.Topic
-		if routed && topic != "" && topic != string(intended.Value) {
-			continue
-		}
-		if e.deadLetter != a.hasher.rejectedRecord(rec) && e.deadLetter != a.hasher.rejectedRow(rec, a.cfg.EventColumns) {
+// standsFor compares a dead letter with an event that has its id. Ids are unique only within a table, so the content must
+// match too, and the topic if the dead letter names a valid one.
+func (a *audit) standsFor(d *deadLetter, e *event) bool {
+	if topic := a.topicOfEvent(e).Topic; d.intended != 0 && topic != "" && a.hasher.topic(topic) != d.intended {
+		return false
+	}
+	return e.deadLetter == d.asRecord || e.deadLetter == d.asRow
+}
+
+// ownersOf returns the events that a dead letter may stand for.
+func (a *audit) ownersOf(d *deadLetter) (owners []*event) {
+	for e := range a.chunk.withID(d.id) {
+		if !a.standsFor(d, e) {
 			continue
 		}
 		if !e.found && !e.deadLettered {
 			e.deadLettered = true
-			return []int{i} // it stands for one row
+			return []*event{e} // it stands for one row
 		}
-		owners = append(owners, i)
+		owners = append(owners, e)
 	}
 	return owners
 }
 
-// undeliveredWithID returns the indexes of the events with a dead letter's id that the relay has not delivered itself.
-func (a *audit) undeliveredWithID(rec *router.Record) (events []int) {
-	for i := range a.chunk.withID(a.hasher.id(rec.ID())) {
-		if a.chunk.events[i].arrival == 0 {
-			events = append(events, i)
+// undeliveredWithID returns the events with a dead letter's id that the relay has not delivered itself.
+func (a *audit) undeliveredWithID(id uint64) (events []*event) {
+	for e := range a.chunk.withID(id) {
+		if e.arrival == 0 {
+			events = append(events, e)
 		}
 	}
 	return events

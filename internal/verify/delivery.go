@@ -105,6 +105,11 @@ type positionRange struct {
 	last  int64
 }
 
+var (
+	allPositions = positionRange{first: math.MinInt64, last: math.MaxInt64}
+	noPositions  = positionRange{first: math.MaxInt64, last: math.MinInt64}
+)
+
 func (b *pollingBacklog) delivery(ctx context.Context, conn *pgx.Conn) (delivery, error) {
 	cfg := b.cfg.Polling
 	undelivered := "NOT (" + cfg.Delivered() + ")"
@@ -112,7 +117,7 @@ func (b *pollingBacklog) delivery(ctx context.Context, conn *pgx.Conn) (delivery
 	for _, t := range b.tables {
 		left, known := b.ranges[t]
 		if !known {
-			left = positionRange{first: math.MinInt64, last: math.MaxInt64}
+			left = t.scanned // no index finds undelivered rows, so a wider range could read the whole table
 		}
 		sql := fmt.Sprintf("SELECT coalesce(min(%[1]s), 1), coalesce(max(%[1]s), 0) FROM %[2]s WHERE %[1]s BETWEEN $1::int8 AND $2::int8 AND %[3]s",
 			replication.Quote(cfg.Position), t.from, undelivered)

@@ -1,9 +1,7 @@
 package verify
 
 import (
-	"cmp"
-	"iter"
-	"math"
+	"context"
 	"slices"
 	"time"
 )
@@ -53,11 +51,30 @@ func (e *retentionEdge) noteTimestamp(ms int64) {
 	}
 }
 
-// noteArrival takes the first original record of each event, in offset order.
-func (t *topic) noteArrival(p *partition, e *event, timestampMs int64) {
+// noteClock takes the timestamp of an event's first original record.
+func (t *topic) noteClock(e *event, timestampMs int64) {
 	if e.created != 0 {
 		t.clockLead, t.clockMeasured = max(t.clockLead, int64(e.created)-timestampMs/1000), true
 	}
+}
+
+// traceArrivals finds the retention edge of each partition, and how far the records contradict the ranks.
+func (a *audit) traceArrivals(ctx context.Context) error {
+	if err := a.arrange(ctx, byArrival); err != nil {
+		return err
+	}
+	next := a.cursor()
+	for e := next(); e != nil; e = next() {
+		if e.arrival != 0 {
+			to := a.targets[e.arrivedIn]
+			to.topic.noteArrival(to.partition, e)
+		}
+	}
+	return a.spill.failure()
+}
+
+// noteArrival takes the events of a partition in the order of their first original records.
+func (t *topic) noteArrival(p *partition, e *event) {
 	edge := &p.edge
 	if len(edge.transactions) == 0 || e.rank > edge.highestRank {
 		edge.highestRank = e.rank
@@ -101,63 +118,18 @@ func (t *topic) createdAt(e *event) time.Time {
 	return time.Unix(int64(e.created)-t.clockLead, 0)
 }
 
-// keyHistory summarizes the events of one key whose original record Kafka retains.
-type keyHistory struct {
-	retained    bool
-	lowestRank  int64
-	highestRank int64
-	inverted    bool
-}
-
-// history takes the indexes of one key's events, as sortByKey orders them.
-func (c *chunk) history(key []uint32) keyHistory {
-	h := keyHistory{lowestRank: math.MaxInt64}
-	var lastArrival uint32
-	for _, i := range key {
-		if e := &c.events[i]; e.arrival != 0 {
-			h.retained, h.lowestRank, h.highestRank = true, min(h.lowestRank, e.rank), e.rank
-			h.inverted = h.inverted || e.arrival < lastArrival
-			lastArrival = e.arrival
-		}
-	}
-	return h
-}
-
-func (c *chunk) sortByKey(indexes []uint32) {
-	slices.SortFunc(indexes, func(i, j uint32) int {
-		a, b := &c.events[i], &c.events[j]
-		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival))
-	})
-}
-
-// keys yields the runs of sorted indexes that share a key.
-func (c *chunk) keys(sorted []uint32) iter.Seq[[]uint32] {
-	return func(yield func([]uint32) bool) {
-		first := 0
-		for end := 1; end <= len(sorted); end++ {
-			if end < len(sorted) && c.events[sorted[end]].key == c.events[sorted[first]].key {
-				continue
-			}
-			if !yield(sorted[first:end]) {
-				return
-			}
-			first = end
-		}
-	}
-}
-
 // escapesRetention reports whether retention cannot have deleted the event's record.
-func (a *audit) escapesRetention(t *topic, e *event, key keyHistory) bool {
+func (a *audit) escapesRetention(t *topic, e *event, key *keyHistory) bool {
 	olderRetained := t.order != NoOrder && !t.keysInverted && t.OtherPartition == 0 && key.lowestRank < e.rank
 	return !t.shifted && (!t.truncated || olderRetained || a.afterEdge(e))
 }
 
 // escapesCompaction reports whether no later record of the event's key can have replaced its record.
-func (a *audit) escapesCompaction(t *topic, e *event, key keyHistory) bool {
+func (a *audit) escapesCompaction(t *topic, e *event, key *keyHistory) bool {
 	switch {
 	case !t.compacted:
 		return true
-	case a.chunk.hasOtherKey(e.key):
+	case a.otherKeys.has(e.key):
 		return false
 	case key.retained: // compaction also removes the inversions that would discredit TransactionOrder
 		return t.order == DeclaredOrder && !t.keysInverted && key.highestRank < e.rank

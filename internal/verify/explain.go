@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -13,8 +14,8 @@ const maxExamples = 5
 var errScanOrder = errors.New("the second scan returned other rows or another order than the first; use a condition without volatile functions, and run it again")
 
 func (a *audit) report(ctx context.Context) (*Report, error) {
-	report := &Report{Events: a.located}
-	if slices.ContainsFunc(a.verdicts, func(v verdict) bool { return v != matching }) {
+	report := &Report{Events: a.located, oneEvent: a.rows == 1 && !a.cfg.Full}
+	if len(a.verdicts) > 0 {
 		var err error
 		if report.Repairs, err = a.explain(ctx); err != nil {
 			return nil, err
@@ -26,6 +27,7 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		t.Matching = t.Rows - t.Missing - t.Different - t.Stale - t.DeadLettered - t.Undecidable
 		t.OrderKnown = t.order == DeclaredOrder
 		t.OnlyInKafka = max(0, t.records-t.hits)
+		t.Read, t.ReadAll = t.rangesRead()
 		report.add(t.TopicReport)
 	}
 	if report.Total.DeadLettered > 0 {
@@ -41,8 +43,9 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 // explain counts and names the rows that do not match, and plans their repair.
 func (a *audit) explain(ctx context.Context) ([]Repair, error) {
 	var plans repairPlans
+	var kafkaErr error
 	err := a.rescan(ctx, func(n int, t *topic, row *Row) {
-		v := a.verdicts[n]
+		v := a.verdicts.of(n)
 		if (v == missing || v == stale) && row.Pending {
 			v = pending
 		}
@@ -51,25 +54,26 @@ func (a *audit) explain(ctx context.Context) ([]Repair, error) {
 		}
 		if v != matching {
 			t.tally(v)
-			a.addExample(t, v, row, a.differences[n])
+			kafkaErr = cmp.Or(kafkaErr, a.addExample(ctx, t, n, v, row))
 		}
 		a.located.setVerdict(n, v)
 	})
-	if err != nil {
+	if err = cmp.Or(err, kafkaErr); err != nil {
 		return nil, err
 	}
 	return plans.repairs(ctx, a.cfg.Source, a.cfg.Command)
 }
 
-// rescan visits the rows again, each with its index into a.verdicts.
+// rescan visits the rows again, each with its index in scan order.
 func (a *audit) rescan(ctx context.Context, visit func(n int, t *topic, row *Row)) error {
 	var scanOrder uint64
 	next := 0
+	a.meter.expect(a.rows)
 	err := a.cfg.Source.Scan(ctx, func(row *Row) error {
-		a.count(&a.progress.Rows)
+		a.meter.countRow()
 		scanOrder = a.hasher.chain(scanOrder, row.ID)
 		t := a.topics[topicName(row)]
-		if next == len(a.verdicts) || t == nil {
+		if next == a.rows || t == nil {
 			return errScanOrder
 		}
 		visit(next, t, row)
@@ -102,14 +106,34 @@ func (t *topic) tally(v verdict) {
 }
 
 // addExample prefers different rows for which Kafka's version was sampled.
-func (a *audit) addExample(t *topic, v verdict, row *Row, inKafka digest) {
-	if t.named[v] == maxExamples || v == different && inKafka == nil && t.samples > 0 {
-		return
+func (a *audit) addExample(ctx context.Context, t *topic, n int, v verdict, row *Row) error {
+	at, sampled := a.differences[uint32(n)]
+	if t.named[v] == maxExamples || (v == different && !sampled && t.samples > 0) {
+		return nil
 	}
 	t.named[v]++
 	example := Example{ID: string(row.ID), Result: verdictNames[v].result, Reason: verdictNames[v].reason}
-	if inKafka != nil && row.Record != nil {
-		example.Parts = differingParts(a.hasher.digest(row.Record), inKafka)
+	if sampled && row.Record != nil {
+		inKafka, err := a.digestAt(ctx, at)
+		if err != nil {
+			return err
+		}
+		if inKafka != nil {
+			example.Parts = differingParts(a.hasher.digest(row.Record), inKafka)
+		}
 	}
 	t.Examples = append(t.Examples, example)
+	return nil
+}
+
+// rangesRead also reports whether the ranges include every record that the topic had.
+func (t *topic) rangesRead() (ranges []OffsetRange, all bool) {
+	all = true
+	for _, p := range t.partitions {
+		all = all && p.window == wholePartition
+		if first := max(p.start, p.window.Start); first < p.next {
+			ranges = append(ranges, OffsetRange{Partition: p.ID, First: first, Last: p.next - 1})
+		}
+	}
+	return ranges, all
 }

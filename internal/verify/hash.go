@@ -44,6 +44,8 @@ func (h hasher) chain(sum uint64, field []byte) uint64 {
 // id ignores JSON quotes, so that another header converter makes events different rather than missing.
 func (h hasher) id(header []byte) uint64 { return maphash.Bytes(h.seed, bytes.Trim(header, `"`)) }
 
+func (h hasher) topic(name string) uint64 { return maphash.String(h.seed, name) | 1 }
+
 func (h hasher) key(t *topic, key []byte) uint64 { return h.chain(uint64(t.anyPartition), key) }
 
 func (h hasher) value(value []byte) uint64 {

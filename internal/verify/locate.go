@@ -62,11 +62,24 @@ func (l locator) addRecord(row int, at Location) {
 	l[row].list(&l[row].Records, at)
 }
 
-func (l locator) addDeadLetter(row int, at Location, rec *router.Record) {
-	if reason := rec.Header("__connect.errors.exception.message"); reason != nil {
-		at.Reason = strings.ToValidUTF8(string(reason.Value[:min(len(reason.Value), maxReasonBytes)]), "")
-	}
+func (l locator) addDeadLetter(row int, at Location, reason string) {
+	at.Reason = reason
 	l[row].list(&l[row].DeadLetters, at)
+}
+
+func (l locator) forgetLocations() {
+	for i := range l {
+		l[i].Records, l[i].DeadLetters, l[i].Unlisted = nil, nil, 0
+	}
+}
+
+// reasonOf returns "" for a dead letter without the context headers.
+func reasonOf(deadLetter *router.Record) string {
+	reason := deadLetter.Header("__connect.errors.exception.message")
+	if reason == nil {
+		return ""
+	}
+	return strings.ToValidUTF8(string(reason.Value[:min(len(reason.Value), maxReasonBytes)]), "")
 }
 
 func (e *Event) list(locations *[]Location, at Location) {
@@ -87,14 +100,8 @@ func (l locator) setVerdict(row int, v verdict) {
 	}
 }
 
-func locationOf(p kafkaread.Partition, fetched kafkaread.Record, rec *router.Record) Location {
-	return Location{
-		Topic:     p.Topic,
-		Partition: p.ID,
-		Offset:    fetched.Offset,
-		Timestamp: fetched.Timestamp.UTC(),
-		Resent:    rec.Header(ResentHeader) != nil,
-	}
+func (at recordPlace) location(p kafkaread.Partition) Location {
+	return Location{Topic: p.Topic, Partition: p.ID, Offset: at.offset, Timestamp: time.UnixMilli(at.timestamp).UTC(), Resent: at.resent}
 }
 
 func (e *Event) writeText(w io.Writer, nameTable bool) {

@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -26,6 +27,8 @@ type model struct {
 	now     time.Time
 	onAwait func()
 	onRead  func()
+	tempDir string
+	visited int // rows and records
 }
 
 func newModel(order verify.Order) *model {
@@ -105,7 +108,7 @@ func (m *model) compact() {
 
 func (m *model) audit(t *testing.T, chunkRows int) verify.Counts {
 	t.Helper()
-	report, err := verify.Run(t.Context(), verify.Config{Source: m, Kafka: m, ChunkRows: chunkRows})
+	report, err := verify.Run(t.Context(), verify.Config{Source: m, Kafka: m, ChunkRows: chunkRows, TempDir: m.tempDir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,6 +117,7 @@ func (m *model) audit(t *testing.T, chunkRows int) verify.Counts {
 
 func (m *model) Scan(_ context.Context, visit func(*verify.Row) error) error {
 	for i := range m.rows {
+		m.visited++
 		if err := visit(&m.rows[i]); err != nil {
 			return err
 		}
@@ -127,6 +131,29 @@ func (m *model) AwaitDelivery(context.Context) error {
 }
 
 func (m *model) Count(context.Context, *verify.Table, string) (int, error) { return len(m.rows), nil }
+
+func (m *model) Estimate(context.Context) (int, error) { return len(m.rows), nil }
+
+// WithIDs returns a view of the table.
+func (m *model) WithIDs(_ context.Context, headers [][]byte) (verify.Source, error) {
+	view := *m
+	view.rows = slices.DeleteFunc(slices.Clone(m.rows), func(row verify.Row) bool {
+		return !slices.ContainsFunc(headers, func(id []byte) bool { return bytes.Equal(id, row.ID) })
+	})
+	return &view, nil
+}
+
+// Where selects too much, as the condition for a table without a position column does.
+func (m *model) Where(map[string]string) verify.Source { return m }
+
+func (m *model) OffsetAt(_ context.Context, _ kafkaread.Partition, at time.Time) (int64, error) {
+	for _, r := range m.log {
+		if r.Offset >= m.offsets.Start && r.Timestamp.UnixMilli() >= at.UnixMilli() {
+			return r.Offset, nil
+		}
+	}
+	return m.offsets.End, nil
+}
 
 func (m *model) Partitions(_ context.Context, topic string) ([]kafkaread.Partition, error) {
 	return []kafkaread.Partition{{Topic: topic}}, nil
@@ -148,6 +175,7 @@ func (m *model) Read(_ context.Context, _ kafkaread.Partition, offsets kafkaread
 		if r.Offset < max(offsets.Start, m.offsets.Start) || r.Offset >= offsets.End {
 			continue
 		}
+		m.visited++
 		if err := visit(r); err != nil {
 			return err
 		}

@@ -8,8 +8,29 @@ import (
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
-// readTopics reads the chunk's topics from their read positions to their current ends.
+// record is what an audit keeps of a Kafka record until it is matched: 56 bytes, without pointers.
+type record struct {
+	id      uint64
+	key     uint64
+	number  uint64 // counts the records that were read, from 1
+	content uint32
+	place   recordPlace
+}
+
+// recordPlace is a Location without pointers.
+type recordPlace struct {
+	offset    int64
+	timestamp int64  // in Unix milliseconds
+	partition uint32 // index into audit.targets
+	resent    bool
+}
+
+// readTopics reads the windows of the chunk's topics, from their read positions to their current ends.
 func (a *audit) readTopics(ctx context.Context) error {
+	if err := a.expectRecords(ctx); err != nil {
+		return err
+	}
+	a.order = unsorted
 	for _, t := range a.topics {
 		if !t.inChunk {
 			continue
@@ -27,7 +48,31 @@ func (a *audit) readTopics(ctx context.Context) error {
 	return nil
 }
 
+// expectRecords tells the meter how much readTopics will read. The read lists the offsets again when it reaches a
+// partition, because retention may have moved them by then.
+func (a *audit) expectRecords(ctx context.Context) error {
+	if a.cfg.Progress == nil {
+		return nil
+	}
+	steps := a.matchingSteps(a.rows)
+	for _, to := range a.targets {
+		if p := to.partition; p != nil && to.topic.inChunk && p.window.Len() > 0 {
+			offsets, err := a.cfg.Kafka.Offsets(ctx, p.Partition)
+			if err != nil {
+				return err
+			}
+			offsets.Start = max(offsets.Start, p.next)
+			steps += int(offsets.Intersect(p.window).Len())
+		}
+	}
+	a.meter.expect(steps)
+	return nil
+}
+
 func (a *audit) readPartition(ctx context.Context, t *topic, p *partition) error {
+	if p.window.Len() == 0 {
+		return nil
+	}
 	offsets, err := a.cfg.Kafka.Offsets(ctx, p.Partition)
 	if err != nil {
 		return err
@@ -37,16 +82,15 @@ func (a *audit) readPartition(ctx context.Context, t *topic, p *partition) error
 		p.start, p.edge = offsets.Start, retentionEdge{}
 	}
 	offsets.Start = max(offsets.Start, p.next)
-	unaccounted := offsets.End - offsets.Start
+	offsets = offsets.Intersect(p.window)
+	unaccounted := offsets.Len()
 	var rec router.Record
 	err = a.cfg.Kafka.Read(ctx, p.Partition, offsets, func(fetched kafkaread.Record) error {
 		unaccounted--
 		p.next = fetched.Offset + 1
 		convert(fetched, &rec)
-		if i := a.matchRecord(t, p, &rec); i >= 0 && a.located != nil {
-			a.located.addRecord(len(a.verdicts)+i, locationOf(p.Partition, fetched, &rec))
-		}
-		return nil
+		a.addRecord(t, p, fetched.Offset, &rec)
+		return a.spill.failure()
 	})
 	switch {
 	case errors.Is(err, kafkaread.ErrOpenTransaction):
@@ -82,58 +126,92 @@ func convert(fetched kafkaread.Record, rec *router.Record) {
 	}
 }
 
-// matchRecord returns the index of the record's event in the chunk, or -1.
-func (a *audit) matchRecord(t *topic, p *partition, rec *router.Record) int {
-	a.count(&a.progress.Records)
+func (a *audit) addRecord(t *topic, p *partition, offset int64, rec *router.Record) {
+	a.meter.countRecord()
 	t.records++
-	i, original := -1, rec.Header(ResentHeader) == nil
-	if id := rec.ID(); id != nil {
-		i = a.find(t, a.hasher.id(id))
-		if original {
-			p.edge.noteTimestamp(rec.Timestamp)
-		}
+	a.recordsRead++
+	r := record{
+		key:    a.hasher.key(t, rec.Key),
+		number: a.recordsRead,
+		place:  recordPlace{offset: offset, timestamp: rec.Timestamp, partition: p.target, resent: rec.Header(ResentHeader) != nil},
 	}
+	id := rec.ID()
+	if id == nil {
+		a.noteOtherKey(t, r.key)
+		return
+	}
+	if !r.place.resent {
+		p.edge.noteTimestamp(rec.Timestamp)
+	}
+	r.id, r.content = a.hasher.id(id), a.hasher.content(rec)
+	if a.spill != nil {
+		a.spill.records.add(bucketOf(r.id), r)
+	} else {
+		a.matchRecord(&r)
+	}
+}
+
+func (a *audit) noteOtherKey(t *topic, key uint64) {
 	if t.compactable {
-		if key := a.hasher.key(t, rec.Key); i < 0 || !original || key != a.chunk.events[i].key {
-			a.chunk.addOtherKey(key)
-		}
+		a.otherKeys.add(key)
 	}
-	if i < 0 {
-		return i
+}
+
+// matchRecord notes a record in its event, if the chunk has that. It must get the records of an event in the order of reading.
+func (a *audit) matchRecord(r *record) {
+	at := r.place
+	t := a.targets[at.partition].topic
+	e := a.find(t, r.id)
+	if e == nil || at.resent || r.key != e.key {
+		a.noteOtherKey(t, r.key)
 	}
-	e := &a.chunk.events[i]
+	if e == nil {
+		return
+	}
 	t.hits++
 	if e.found {
 		t.Duplicates++
 	}
-	a.chunk.records++
-	e.found, e.lastRecord, e.resentLast = true, a.chunk.records, !original
-	if e.target != p.target && e.target != t.anyPartition {
+	e.found, e.lastRecord, e.resentLast = true, r.number, at.resent
+	if e.target != at.partition && e.target != t.anyPartition {
 		t.OtherPartition++
 	}
-	if original && e.arrival == 0 {
-		a.chunk.arrivals++
-		e.arrival = a.chunk.arrivals
-		t.noteArrival(p, e, rec.Timestamp)
+	if !at.resent && e.arrival == 0 {
+		e.arrival, e.arrivedIn = r.number, at.partition
+		t.noteClock(e, at.timestamp)
 	}
 	if !e.equal {
-		e.equal = a.hasher.content(rec) == e.content
-		a.sampleDifference(t, len(a.verdicts)+i, e.equal, rec)
+		e.equal = r.content == e.content
+		a.sampleDifference(t, e, at)
 	}
-	return i
+	if a.located != nil {
+		a.located.addRecord(int(e.row), at.location(a.targets[at.partition].partition.Partition))
+	}
 }
 
-// sampleDifference keeps the digests of some different records, to name the differing parts later.
+// sampleDifference keeps the places of some different records, to name the differing parts later.
 // There are spares because a later record, such as a resent one, may still match.
-func (a *audit) sampleDifference(t *topic, row int, equal bool, rec *router.Record) {
+func (a *audit) sampleDifference(t *topic, e *event, at recordPlace) {
 	const spares = 10_000
-	_, sampled := a.differences[row]
+	_, sampled := a.differences[e.row]
 	switch {
-	case equal && sampled:
-		delete(a.differences, row)
+	case e.equal && sampled:
+		delete(a.differences, e.row)
 		t.samples--
-	case !equal && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
-		a.differences[row] = a.hasher.digest(rec)
+	case !e.equal && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
+		a.differences[e.row] = at
 		t.samples++
 	}
+}
+
+// digestAt reads one record again. It returns nil if Kafka has removed the record.
+func (a *audit) digestAt(ctx context.Context, at recordPlace) (d digest, err error) {
+	p := a.targets[at.partition].partition.Partition
+	err = a.cfg.Kafka.Read(ctx, p, kafkaread.Range{Start: at.offset, End: at.offset + 1}, func(fetched kafkaread.Record) error {
+		var rec router.Record
+		convert(fetched, &rec)
+		d = a.hasher.digest(&rec)
+		return nil
+	})
+	return d, err
 }

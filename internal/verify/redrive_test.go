@@ -41,6 +41,12 @@ func (m deadLetterModel) Read(ctx context.Context, p kafkaread.Partition, offset
 	return m.topic(p.Topic).Read(ctx, p, offsets, visit)
 }
 
+// deadLetter writes a row's dead letter at the current time.
+func (m deadLetterModel) deadLetter(row verify.Row) {
+	m.dead.now = m.now
+	m.dead.deliver(row)
+}
+
 func (m deadLetterModel) config(chunkRows int) verify.Config {
 	return verify.Config{Source: m, Kafka: m, DeadLetterTopic: deadTopic, Connector: "ours", ChunkRows: chunkRows}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -44,7 +45,12 @@ type repairPlan struct {
 type repairPlans []*repairPlan
 
 func (plans *repairPlans) add(row *Row) {
-	if n := len(*plans); n == 0 || (*plans)[n-1].table != row.Table {
+	i := len(*plans) - 1
+	for i >= 0 && (*plans)[i].table != row.Table {
+		i--
+	}
+	if i < 0 {
+		i = len(*plans)
 		*plans = append(*plans, &repairPlan{
 			table:   row.Table,
 			keys:    map[string]bool{},
@@ -53,7 +59,7 @@ func (plans *repairPlans) add(row *Row) {
 			created: row.Created,
 		})
 	}
-	p := (*plans)[len(*plans)-1]
+	p := (*plans)[i]
 	p.rank, p.created = min(p.rank, row.Rank), min(p.created, row.Created)
 	switch {
 	case row.Key == nil:
@@ -70,7 +76,7 @@ func (plans repairPlans) repairs(ctx context.Context, source Source, command []s
 	var repairs []Repair
 	for _, p := range plans {
 		r := Repair{Table: p.table.Name, Condition: p.condition(), OrderBy: p.table.orderBy(), ExactOrder: p.exactOrder()}
-		rows, err := source.Count(ctx, p.table, r.Condition)
+		rows, err := source.Count(ctx, p.table, p.boundedCondition())
 		if err != nil {
 			return nil, fmt.Errorf("count the rows of %s to resend: %w", r.Table, err)
 		}
@@ -115,6 +121,24 @@ func (p *repairPlan) condition() string {
 		return "true"
 	}
 	return strings.Join(terms, " AND ")
+}
+
+// boundedCondition selects the same rows as condition. Without statistics, PostgreSQL expects a lower bound alone to
+// select a third of the table, and may scan all of it. With both bounds, it uses the position's index.
+func (p *repairPlan) boundedCondition() string {
+	if p.table.PositionColumn == "" || p.table.OrderBy != "" || p.rank == 0 {
+		return p.condition()
+	}
+	return fmt.Sprintf("%s AND %s <= %d", p.condition(), p.table.PositionColumn, int64(math.MaxInt64))
+}
+
+// conditions returns the boundedCondition of each table, by its name.
+func (plans repairPlans) conditions() map[string]string {
+	conditions := map[string]string{}
+	for _, p := range plans {
+		conditions[p.table.Name] = p.boundedCondition()
+	}
+	return conditions
 }
 
 func (p *repairPlan) keyCondition() string {

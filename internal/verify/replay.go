@@ -61,7 +61,7 @@ func (r *Replay) runTable(ctx context.Context, p *repairPlan, selected func(*Row
 		open = 0
 		return h.Commit(replication.Commit{CommitLSN: r.LSN(), EndLSN: r.LSN()})
 	}
-	err := r.database.scanTable(ctx, t, replication.Selection{Where: p.condition(), OrderBy: t.orderBy()}, func(row *Row) error {
+	err := r.database.scanTable(ctx, t, replication.Selection{Where: p.boundedCondition(), OrderBy: t.orderBy()}, func(row *Row) error {
 		if !selected(row) {
 			return nil
 		}
@@ -88,20 +88,10 @@ func (r *Replay) runTable(ctx context.Context, p *repairPlan, selected func(*Row
 func (d *Database) Narrowed(earlier *Plan) (sources []Source) {
 	for _, p := range earlier.tables {
 		if t := d.table(p.table.Name); t != nil {
-			sources = append(sources, narrowed{Database: d, table: t, condition: p.condition()})
+			sources = append(sources, d.Where(map[string]string{t.Name: p.boundedCondition()}))
 		}
 	}
 	return sources
-}
-
-type narrowed struct {
-	*Database
-	table     *sourceTable
-	condition string
-}
-
-func (n narrowed) Scan(ctx context.Context, visit func(*Row) error) error {
-	return n.scanTable(ctx, n.table, replication.Selection{Where: n.condition}, visit)
 }
 
 // table returns nil if the snapshot has no such table.

@@ -67,6 +67,16 @@ type TopicReport struct {
 	Counts
 	UndecidableReasons map[Reason]int `json:"undecidable_reasons,omitempty"`
 	Examples           []Example      `json:"examples,omitempty"`
+	// ReadAll says that the whole topic was read. Otherwise, the counts of records cover only the ranges in Read.
+	ReadAll bool          `json:"read_all"`
+	Read    []OffsetRange `json:"read,omitempty"`
+}
+
+// OffsetRange is the part of a partition that was read. It includes both offsets.
+type OffsetRange struct {
+	Partition int32 `json:"partition"`
+	First     int64 `json:"first_offset"`
+	Last      int64 `json:"last_offset"`
 }
 
 // Report is the outcome of an audit.
@@ -81,6 +91,8 @@ type Report struct {
 	DeadLetterCommand string `json:"resend_dead_letters,omitempty"`
 	// OmittedOptions hold secrets and must be added to the repair commands.
 	OmittedOptions []string `json:"resend_omitted_options,omitempty"`
+
+	oneEvent bool // the user has asked where one event is
 }
 
 func (r *Report) add(t TopicReport) {

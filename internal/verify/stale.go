@@ -8,42 +8,36 @@ import (
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
+// maxSuspects bounds the memory for suspects. The topics are read once more for each group of this size.
+const maxSuspects = 500_000
+
 // suspect is a key whose newest selected event is followed in Kafka by an older one.
 type suspect struct {
-	newest uint32 // index into chunk.events
-	last   uint32 // the event of the key's last record that has a selected row
+	topic     *topic
+	newestRow uint32
+
+	// The event of the key's last record that has a selected row.
+	lastRow    uint32
+	lastID     uint64
+	lastResent bool
 
 	hadDeadLetter bool // one of the key's delivered events has a dead letter
 
 	// Set by readKeyEnds.
-	partition  *partition
 	scattered  bool // the key has records in several partitions, so none is its last
 	endsOnLast bool // no record of a pruned or unselected row follows
+	partition  *partition
 }
 
-// findSuspects returns the chunk's suspects by key hash.
-func (a *audit) findSuspects() map[uint64]*suspect {
-	c := &a.chunk
-	indexes := make([]uint32, 0, len(c.events))
-	for i := range c.events {
-		if e := &c.events[i]; e.found && a.targets[e.target].topic.order != NoOrder {
-			indexes = append(indexes, uint32(i))
-		}
+func newSuspect(h *keyHistory) *suspect {
+	return &suspect{
+		topic:         h.topic,
+		newestRow:     h.newest.row,
+		lastRow:       h.last.row,
+		lastID:        h.last.id,
+		lastResent:    h.last.resentLast,
+		hadDeadLetter: h.hadDeadLetter,
 	}
-	c.sortByKey(indexes)
-	suspects := map[uint64]*suspect{}
-	for key := range c.keys(indexes) {
-		newest, last := key[len(key)-1], key[0]
-		for _, i := range key {
-			if c.events[i].lastRecord > c.events[last].lastRecord {
-				last = i
-			}
-		}
-		if e := &c.events[newest]; a.targets[e.target].topic.precedes(&c.events[last], e) {
-			suspects[e.key] = &suspect{newest: newest, last: last}
-		}
-	}
-	return suspects
 }
 
 // precedes reports whether the first of two events of one key is known to be older.
@@ -63,17 +57,11 @@ func (t *topic) precedes(older, newer *event) bool {
 	return true
 }
 
-// markStale changes the verdict of each matching event whose key ends on an older one.
-func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect, verdicts []verdict) error {
-	topicOf := func(s *suspect) *topic { return a.targets[a.chunk.events[s.newest].target].topic }
-	for i := range a.chunk.events {
-		if e := &a.chunk.events[i]; e.deadLettered && e.found && suspects[e.key] != nil {
-			suspects[e.key].hadDeadLetter = true
-		}
-	}
+// markStale sets the verdict of the newest event of each suspect whose key does end on an older one.
+func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect) error {
 	read := map[*topic]bool{}
 	for _, s := range suspects {
-		t := topicOf(s)
+		t := s.topic
 		if !read[t] {
 			read[t] = true
 			if err := a.readKeyEnds(ctx, t, suspects); err != nil {
@@ -81,13 +69,13 @@ func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect, ver
 			}
 		}
 		switch {
-		case verdicts[s.newest] != matching || s.scattered || !s.endsOnLast:
+		case s.scattered || !s.endsOnLast:
 		case t.blocked:
-			verdicts[s.newest] = behindOpenTransaction
+			a.verdicts.set(int(s.newestRow), behindOpenTransaction)
 		default:
-			verdicts[s.newest] = stale
-			if a.staleEnds != nil && a.chunk.events[s.last].resentLast {
-				a.staleEnds[len(a.verdicts)+int(s.last)] = s.hadDeadLetter
+			a.verdicts.set(int(s.newestRow), stale)
+			if a.redrive && s.lastResent {
+				a.staleEnds[int(s.lastRow)] = s.hadDeadLetter
 			}
 		}
 	}
@@ -97,17 +85,18 @@ func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect, ver
 // readKeyEnds reads a topic again, because the first read keeps nothing of records without a selected row.
 func (a *audit) readKeyEnds(ctx context.Context, t *topic, suspects map[uint64]*suspect) error {
 	var rec router.Record
+	a.meter.expect(t.records + a.rows) // and then the second scan
 	for _, p := range t.partitions {
 		offsets, err := a.cfg.Kafka.Offsets(ctx, p.Partition)
 		if err != nil {
 			return err
 		}
-		err = a.cfg.Kafka.Read(ctx, p.Partition, offsets, func(fetched kafkaread.Record) error {
-			a.count(&a.progress.Records)
+		err = a.cfg.Kafka.Read(ctx, p.Partition, offsets.Intersect(p.window), func(fetched kafkaread.Record) error {
+			a.meter.countRecord()
 			if s := suspects[a.hasher.key(t, fetched.Key)]; s != nil {
 				convert(fetched, &rec)
 				s.scattered = s.scattered || s.partition != nil && s.partition != p
-				s.partition, s.endsOnLast = p, a.hasher.id(rec.ID()) == a.chunk.events[s.last].id
+				s.partition, s.endsOnLast = p, a.hasher.id(rec.ID()) == s.lastID
 			}
 			return nil
 		})

@@ -24,6 +24,42 @@ var reasonHelp = map[Reason]string{
 // Text writes the report for an operator.
 func (r *Report) Text(w io.Writer) error {
 	out := bufio.NewWriter(w) // keeps the first error for Flush
+	if r.oneEvent {
+		r.writeAnswer(out)
+	} else if err := r.writeAudit(out); err != nil {
+		return err
+	}
+	r.writeRepairs(out)
+	if r.DeadLetterCommand != "" {
+		fmt.Fprintf(out, "To send all dead-lettered events and the later events of their keys, fix the cause and run:\n\t%s\n", r.DeadLetterCommand)
+	}
+	if len(r.OmittedOptions) > 0 {
+		fmt.Fprintf(out, "Add the options that were left out because they contain secrets: %s.\n", strings.Join(r.OmittedOptions, ", "))
+	}
+	return out.Flush()
+}
+
+// writeAnswer says where the only selected event is. The table of counts would mostly describe other events.
+func (r *Report) writeAnswer(out io.Writer) {
+	t := &r.Topics[0]
+	r.Events[0].writeText(out, false)
+	var lines []string
+	if len(t.Examples) > 0 && len(t.Examples[0].Parts) > 0 {
+		lines = append(lines, "it differs in: "+strings.Join(t.Examples[0].Parts, ", "))
+	}
+	for _, line := range slices.Concat(lines, t.absence(), t.notes()) {
+		fmt.Fprintf(out, "  %s\n", line)
+	}
+	switch {
+	case len(t.Read) == 0:
+	case t.ReadAll:
+		fmt.Fprintf(out, "Searched all of topic %s.\n", t.Topic)
+	default:
+		fmt.Fprintf(out, "Searched %s. A duplicate elsewhere is not listed.\n", t.describeRanges())
+	}
+}
+
+func (r *Report) writeAudit(out io.Writer) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "TOPIC\tROWS\tMATCHING\tMISSING\tDIFFERENT\tDEAD-LETTERED\tUNDECIDABLE\tDUPLICATES\tONLY IN KAFKA\tSTALE")
 	for _, t := range r.Topics {
@@ -42,15 +78,30 @@ func (r *Report) Text(w io.Writer) error {
 	if slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return t.Matching > 1 && !t.OrderKnown }) {
 		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: that check needs a position column or -snapshot.order.by, and one table per topic.")
 	}
+	r.writeRanges(out)
 	fmt.Fprintf(out, "\n%s\n", r.Summary())
-	r.writeRepairs(out)
-	if r.DeadLetterCommand != "" {
-		fmt.Fprintf(out, "To send all dead-lettered events and the later events of their keys, fix the cause and run:\n\t%s\n", r.DeadLetterCommand)
+	return nil
+}
+
+func (r *Report) writeRanges(out io.Writer) {
+	if !slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return !t.ReadAll }) {
+		fmt.Fprintln(out, "\nThe topics were read completely.")
+		return
 	}
-	if len(r.OmittedOptions) > 0 {
-		fmt.Fprintf(out, "Add the options that were left out because they contain secrets: %s.\n", strings.Join(r.OmittedOptions, ", "))
+	fmt.Fprintln(out, "\nDUPLICATES and ONLY IN KAFKA count only the records that were read. -verify true reads all of them. This audit read:")
+	for _, t := range r.Topics {
+		if len(t.Read) > 0 {
+			fmt.Fprintf(out, "  %s\n", t.describeRanges())
+		}
 	}
-	return out.Flush()
+}
+
+func (t *TopicReport) describeRanges() string {
+	var ranges []string
+	for _, r := range t.Read {
+		ranges = append(ranges, fmt.Sprintf("partition %d, offsets %d to %d", r.Partition, r.First, r.Last))
+	}
+	return "topic " + t.Topic + ", " + strings.Join(ranges, "; ")
 }
 
 // Summary is the outcome in one line.
@@ -70,11 +121,15 @@ func (r *Report) Summary() string {
 
 func (t *TopicReport) label() string { return cmp.Or(t.Topic, "(unroutable)") }
 
-func (t *TopicReport) details() []string {
-	var lines []string
-	if !t.Exists && t.Topic != "" {
-		lines = append(lines, "the topic does not exist; check -bootstrap.servers and the routing options")
+func (t *TopicReport) absence() []string {
+	if t.Exists || t.Topic == "" {
+		return nil
 	}
+	return []string{"the topic does not exist; check -bootstrap.servers and the routing options"}
+}
+
+func (t *TopicReport) details() []string {
+	lines := t.absence()
 	for _, e := range t.Examples {
 		line := fmt.Sprintf("%s: id %q", strings.ReplaceAll(string(e.Result), "_", "-"), e.ID)
 		if detail := cmp.Or(strings.Join(e.Parts, ", "), string(e.Reason)); detail != "" {
@@ -85,6 +140,10 @@ func (t *TopicReport) details() []string {
 	if more := t.Rows - t.Matching - len(t.Examples); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
+	return append(lines, t.notes()...)
+}
+
+func (t *TopicReport) notes() (lines []string) {
 	for _, reason := range slices.Sorted(maps.Keys(t.UndecidableReasons)) {
 		lines = append(lines, fmt.Sprintf("%d undecidable: %s", t.UndecidableReasons[reason], reasonHelp[reason]))
 	}

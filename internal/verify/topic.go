@@ -26,12 +26,16 @@ type topic struct {
 	table   *Table            // of its first row
 	order   Order             // how far the ranks of its rows can be trusted
 	inChunk bool              // the current chunk has rows for it
-	records int               // in its latest read
-	hits    int               // records that belong to a row, over all chunks
-	samples int               // its entries in audit.differences
 	named   [verdictCount]int // its examples in the report
+	observed
+}
 
-	// What the retained records show; see evidence.go.
+// observed is what the records of a topic show; see evidence.go.
+type observed struct {
+	records int // in its latest read
+	hits    int // records that belong to a row, over all chunks
+	samples int // its entries in audit.differences
+
 	truncated     bool  // a partition's log start offset is above 0
 	compacted     bool  // it is compactable, and offsets are unaccounted for
 	shifted       bool  // retention may have overtaken the read
@@ -42,19 +46,37 @@ type topic struct {
 	clockMeasured bool  // at least one row has contributed to clockLead
 }
 
-// partition is the read position in one partition.
+// partition is one partition of a topic.
 type partition struct {
 	kafkaread.Partition
 	target uint32
-	start  int64 // log start offset at the latest read
-	next   int64
-	edge   retentionEdge
+	window kafkaread.Range // the offsets to read
+	readState
+}
+
+// readState is the read position in one partition.
+type readState struct {
+	start int64 // log start offset at the latest read
+	next  int64
+	edge  retentionEdge
 }
 
 // target is where an event's record belongs. A nil partition means any.
 type target struct {
 	topic     *topic
 	partition *partition
+	span      span
+}
+
+func (a *audit) topicOfEvent(e *event) *topic { return a.targets[e.target].topic }
+
+func (a *audit) anyTopic(is func(*topic) bool) bool {
+	for _, t := range a.topics {
+		if is(t) {
+			return true
+		}
+	}
+	return false
 }
 
 func topicName(row *Row) string {
@@ -93,7 +115,7 @@ func (a *audit) describe(ctx context.Context, t *topic) error {
 		return err
 	}
 	for _, id := range ids[len(t.partitions):] {
-		p := &partition{Partition: id}
+		p := &partition{Partition: id, window: wholePartition}
 		p.target = a.addTarget(target{topic: t, partition: p})
 		t.partitions = append(t.partitions, p)
 	}

@@ -1,5 +1,7 @@
 package verify
 
+import "context"
+
 // verdict is the outcome for one row.
 type verdict uint8
 
@@ -35,25 +37,84 @@ var verdictNames = [verdictCount]struct {
 	unroutable:            {Undecidable, Unroutable},
 }
 
-// judgeChunk returns the verdicts of the chunk's events. Whether an absent event is still pending is
+// verdicts has the verdict of each row, by scan order. It stores half a byte per row, and only for the pages of rows
+// in which one does not match, so that a clean audit needs no memory for it.
+type verdicts map[int]*[verdictPageRows / 2]uint8
+
+const verdictPageRows = 1 << 13
+
+func (vs verdicts) of(row int) verdict {
+	page := vs[row/verdictPageRows]
+	if page == nil {
+		return matching
+	}
+	return verdict(page[row%verdictPageRows/2] >> (row % 2 * 4) & 0xf)
+}
+
+// set must be called at most once for a row.
+func (vs verdicts) set(row int, v verdict) {
+	page := vs[row/verdictPageRows]
+	if page == nil {
+		page = new([verdictPageRows / 2]uint8)
+		vs[row/verdictPageRows] = page
+	}
+	page[row%verdictPageRows/2] |= uint8(v) << (row % 2 * 4)
+}
+
+// judge sets the verdicts of the events that do not match. Whether an absent event is still pending is
 // decided in the second scan.
-func (a *audit) judgeChunk() []verdict {
-	c := &a.chunk
-	verdicts := make([]verdict, len(c.events))
-	cleaned := map[*topic]bool{} // topics whose absent records Kafka may have removed
-	for i := range c.events {
-		e := &c.events[i]
-		t := a.targets[e.target].topic
-		t.inChunk = false
-		verdicts[i] = judgeEvent(t, e)
-		if verdicts[i] == missing && (t.truncated || t.shifted || t.compacted) {
-			cleaned[t] = true
+func (a *audit) judge(ctx context.Context, found findings) error {
+	// The oldest records are evidence for the rows of later chunks too.
+	if (found.unexplained || a.inChunks) && a.anyTopic(func(t *topic) bool { return t.truncated }) {
+		if err := a.traceArrivals(ctx); err != nil {
+			return err
 		}
 	}
-	if len(cleaned) > 0 {
-		a.allowForCleanup(verdicts, cleaned)
+	if !found.absent && !found.unexplained && !found.suspect && a.census == nil {
+		return nil
 	}
-	return verdicts
+	if err := a.arrange(ctx, byKey); err != nil {
+		return err
+	}
+	// A verdict needs the whole history of its key, which may not fit into memory. So a second cursor follows eachKey.
+	next := a.cursor()
+	suspects := map[uint64]*suspect{}
+	err := a.eachKey(ctx, func(h *keyHistory) error {
+		for range h.events {
+			e := next()
+			if e == nil {
+				return a.spill.failure()
+			}
+			if v := a.verdictOf(e, h); v != matching {
+				a.verdicts.set(int(e.row), v)
+			}
+		}
+		if h.suspect() && h.newest.equal {
+			suspects[h.key] = newSuspect(h)
+		}
+		if len(suspects) < maxSuspects {
+			return nil
+		}
+		defer clear(suspects)
+		return a.markStale(ctx, suspects)
+	})
+	if err != nil {
+		return err
+	}
+	return a.markStale(ctx, suspects)
+}
+
+// verdictOf withdraws each "missing" that retention or compaction could explain.
+func (a *audit) verdictOf(e *event, key *keyHistory) verdict {
+	switch v := judgeEvent(key.topic, e); {
+	case v != missing:
+		return v
+	case !a.escapesCompaction(key.topic, e, key):
+		return maybeCompacted
+	case !a.escapesRetention(key.topic, e, key):
+		return maybeExpired
+	}
+	return missing
 }
 
 func judgeEvent(t *topic, e *event) verdict {
@@ -70,34 +131,4 @@ func judgeEvent(t *topic, e *event) verdict {
 		return behindOpenTransaction
 	}
 	return missing
-}
-
-// allowForCleanup withdraws each "missing" that retention or compaction could explain.
-func (a *audit) allowForCleanup(verdicts []verdict, cleaned map[*topic]bool) {
-	c := &a.chunk
-	topicOf := func(i uint32) *topic { return a.targets[c.events[i].target].topic }
-	indexes := make([]uint32, 0, len(c.events))
-	for i := range uint32(len(c.events)) {
-		if cleaned[topicOf(i)] {
-			indexes = append(indexes, i)
-		}
-	}
-	c.sortByKey(indexes)
-	for key := range c.keys(indexes) {
-		if c.history(key).inverted {
-			topicOf(key[0]).keysInverted = true
-		}
-	}
-	for key := range c.keys(indexes) {
-		t, history := topicOf(key[0]), c.history(key)
-		for _, i := range key {
-			switch {
-			case verdicts[i] != missing:
-			case !a.escapesCompaction(t, &c.events[i], history):
-				verdicts[i] = maybeCompacted
-			case !a.escapesRetention(t, &c.events[i], history):
-				verdicts[i] = maybeExpired
-			}
-		}
-	}
 }

@@ -1,15 +1,16 @@
 // Package verify audits delivery: it routes the rows of the outbox tables and compares the result
 // with the committed records in Kafka. It writes to neither.
 //
-// Rows are hashed into a chunk of bounded size, and the topics are read once per chunk. One verdict
-// byte per row outlives its chunk. If anything is wrong, a second scan of the same database snapshot
-// turns those verdicts into ids and a repair command, or into the rows that a Redrive sends.
+// Rows and records are reduced to hashes and matched by id: in memory, or in a temporary file if there are many
+// (store.go). The records near the rows' times are read first, and all others only if those leave a doubt (search.go).
+// If anything is wrong, a second scan of the same database snapshot turns the verdicts into ids and a repair command,
+// or into the rows that a Redrive sends.
 package verify
 
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -44,6 +45,8 @@ type Source interface {
 	AwaitDelivery(ctx context.Context) error
 	// Count returns how many rows of a table meet an SQL condition, whether or not they are selected.
 	Count(ctx context.Context, table *Table, condition string) (int, error)
+	// Estimate guesses how many rows Scan visits.
+	Estimate(ctx context.Context) (int, error)
 }
 
 // Kafka is the part of kafkaread.Reader that an audit uses.
@@ -51,22 +54,8 @@ type Kafka interface {
 	Partitions(ctx context.Context, topic string) ([]kafkaread.Partition, error)
 	TopicConfig(ctx context.Context, topic string, names ...string) (map[string]string, error)
 	Offsets(ctx context.Context, p kafkaread.Partition) (kafkaread.Range, error)
+	OffsetAt(ctx context.Context, p kafkaread.Partition, at time.Time) (int64, error)
 	Read(ctx context.Context, p kafkaread.Partition, offsets kafkaread.Range, visit func(kafkaread.Record) error) error
-}
-
-// Progress counts the work done so far. Rows and records count each time they are read.
-type Progress struct {
-	Rows    int
-	Records int
-	Waiting bool // for the relay to catch up
-}
-
-func (p Progress) String() string {
-	text := fmt.Sprintf("read %d rows and %d records", p.Rows, p.Records)
-	if p.Waiting {
-		text += "; waiting for the relay to catch up"
-	}
-	return text
 }
 
 // Config describes an audit.
@@ -81,38 +70,62 @@ type Config struct {
 	EventTime bool
 	Envelope  Envelope
 	// Command is the program and its options, to which the report appends those of -resend.
-	Command   []string
-	OrderBy   string         // -snapshot.order.by, which Command lacks
-	Progress  func(Progress) // optional
-	ChunkRows int            // 0 for the default
+	Command []string
+	OrderBy string // -snapshot.order.by, which Command lacks
+	// Full says that every row is selected. The topics are then read completely, so that the counts of records cover them.
+	Full bool
+	// MaxRecordBytes is the size from which a Redrive knows that the producer rejects a record; 0 for no limit.
+	MaxRecordBytes int
+	// Skipping says that an option may drop events that a Redrive sends, so that none is known to fail.
+	Skipping bool
+
+	Progress  func(Progress)    // optional
+	Warn      func(text string) // optional
+	TempDir   string            // empty for the system's
+	ChunkRows int               // rows that are held in memory; 0 for the defaults
 }
 
-const (
-	defaultChunkRows = 2_600_000 // about 170 MB with the lookup table
-	progressEvery    = 1 << 14   // rows or records
-
-	// MemoryLimit is the Go memory limit that leaves room for a default chunk and stays below 256 MB in total.
-	MemoryLimit = 200 << 20
-)
+func (c *Config) memoryRows() int { return cmp.Or(c.ChunkRows, defaultMemoryRows) }
+func (c *Config) chunkRows() int  { return cmp.Or(c.ChunkRows, defaultChunkRows) }
 
 // audit is the state of one Run.
 type audit struct {
-	cfg         Config
-	hasher      hasher
-	chunk       chunk
-	topics      map[string]*topic
-	targets     []target
-	verdicts    []verdict      // of the finished chunks' rows, in scan order
-	differences map[int]digest // Kafka's version of the first different rows, by scan order
-	scanOrder   uint64         // checksum of the ids in scan order
-	awaited     bool
-	progress    Progress
+	cfg    Config
+	hasher hasher
+	meter  meter
+
+	topics    map[string]*topic
+	targets   []target
+	rows      int
+	scanOrder uint64 // checksum of the ids in scan order
+
+	// The events; see store.go.
+	chunk    chunk
+	spill    *spill     // nil while they are all in the chunk
+	inChunks bool       // there is no temporary file, so the chunk has only the latest rows
+	order    eventOrder // unsorted after any change
+
+	recordsRead uint64
+	// otherKeys has the keys of records that are not an original delivery of the events.
+	// A false positive only turns a missing event into an undecidable one.
+	otherKeys keySet
+	awaited   bool
+	spansGrew bool
+
+	verdicts    verdicts
+	differences map[uint32]recordPlace // of the first different rows, by scan order
 	located     locator
 
-	// For a Redrive; otherwise nil.
-	census *census
+	scope
 	// staleEnds has the resent events that end a stale key, by scan order, and whether that key has a dead letter.
 	staleEnds map[int]bool
+}
+
+// scope is the zero value, except in a Redrive.
+type scope struct {
+	redrive bool
+	census  *census // nil if the dead-letter topic is not read
+	since   int64   // Unix milliseconds; older records are not read
 }
 
 var errNoRows = replication.Configuration.Problem("condition",
@@ -120,48 +133,111 @@ var errNoRows = replication.Configuration.Problem("condition",
 
 // Run performs the audit. An error means that it could not be completed.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	a := newAudit(cfg)
-	if err := a.compare(ctx); err != nil {
+	a, err := compared(ctx, cfg, scope{})
+	if err != nil {
 		return nil, err
 	}
 	return a.report(ctx)
 }
 
-func newAudit(cfg Config) *audit {
+func newAudit(cfg Config, scope scope) *audit {
 	return &audit{
 		cfg:         cfg,
 		hasher:      newHasher(cfg.Envelope),
-		chunk:       newChunk(cmp.Or(cfg.ChunkRows, defaultChunkRows)),
+		meter:       meter{report: cfg.Progress, began: time.Now()},
 		topics:      map[string]*topic{},
-		differences: map[int]digest{},
+		verdicts:    verdicts{},
+		differences: map[uint32]recordPlace{},
+		scope:       scope,
+		staleEnds:   map[int]bool{},
 	}
 }
 
-// compare gives each row its verdict.
+// compared returns an audit that has the verdict of each row, and has released its events. If the temporary file
+// fails, as on a full disk, it starts again without one.
+func compared(ctx context.Context, cfg Config, scope scope) (*audit, error) {
+	a := newAudit(cfg, scope)
+	err := a.compare(ctx)
+	if a.spill != nil {
+		a.spill.file.close()
+	}
+	if failure := a.spill.failure(); failure != nil {
+		a = newAudit(cfg, scope)
+		a.workInChunks(failure)
+		err = a.compare(ctx)
+	}
+	a.chunk, a.spill, a.otherKeys = chunk{}, nil, nil
+	return a, err
+}
+
 func (a *audit) compare(ctx context.Context) error {
-	if err := a.cfg.Source.Scan(ctx, func(row *Row) error { return a.addRow(ctx, row) }); err != nil {
+	if a.cfg.Progress != nil {
+		rows, err := a.cfg.Source.Estimate(ctx)
+		if err != nil {
+			return err
+		}
+		a.meter.expect(2*rows + a.matchingSteps(rows)) // each row has about one record
+	}
+	err := a.cfg.Source.Scan(ctx, func(row *Row) error {
+		if a.spill.failure() != nil {
+			return nil // an interrupted query would end the snapshot, which the next attempt needs
+		}
+		return a.addRow(ctx, row)
+	})
+	if err = cmp.Or(err, a.spill.failure()); err != nil {
 		return err
 	}
-	if len(a.chunk.events) == 0 {
+	if a.rows == 0 {
 		return errNoRows
 	}
-	return a.compareChunk(ctx)
-}
-
-func (a *audit) addRow(ctx context.Context, row *Row) error {
-	if a.chunk.full() {
-		if err := a.compareChunk(ctx); err != nil {
+	if !a.cfg.Full && !a.redrive && !a.inChunks {
+		if proven, err := a.searchNearby(ctx); proven || err != nil {
 			return err
 		}
 	}
-	a.count(&a.progress.Rows)
+	return a.compareAll(ctx)
+}
+
+// matchingSteps is the work that follows the reading of the topics, for the meter.
+func (a *audit) matchingSteps(rows int) int {
+	if rows <= a.cfg.memoryRows() {
+		return 0
+	}
+	return rows
+}
+
+func (a *audit) addRow(ctx context.Context, row *Row) error {
+	if err := a.makeRoom(ctx); err != nil {
+		return err
+	}
+	a.meter.countRow()
 	a.scanOrder = a.hasher.chain(a.scanOrder, row.ID)
-	t, err := a.topicOf(ctx, row)
+	t, e, err := a.eventOf(ctx, row)
 	if err != nil {
 		return err
 	}
 	t.noteRow(row)
-	a.located = a.located.withRow(len(a.verdicts)+len(a.chunk.events)+1, row)
+	a.targets[e.target].extend(a.cfg.spanOfRow(row))
+	e.row = uint32(a.rows)
+	a.rows++
+	a.located = a.located.withRow(a.rows, row)
+	a.order = unsorted
+	switch {
+	case a.spill != nil:
+		a.spill.events.add(bucketOf(e.id), e)
+	case t.Topic != "" && a.find(t, e.id) != nil:
+		return repeatedIDError(t, row)
+	default:
+		a.chunk.add(e)
+	}
+	return nil
+}
+
+func (a *audit) eventOf(ctx context.Context, row *Row) (*topic, event, error) {
+	t, err := a.topicOf(ctx, row)
+	if err != nil {
+		return nil, event{}, err
+	}
 	e := event{rank: row.Rank, txn: row.Txn, created: row.Created, target: t.targetOf(row.Record)}
 	if a.cfg.DeadLetterTopic != "" {
 		e.deadLetter = a.deadLetterOf(row)
@@ -172,85 +248,84 @@ func (a *audit) addRow(ctx context.Context, row *Row) error {
 		if row.ID != nil {
 			e.id = a.hasher.id(row.ID)
 		}
-		a.chunk.add(e)
-		return nil
+		return t, e, nil
 	}
 	id := row.Record.ID()
 	if id == nil {
-		return replication.Configuration.Problem("condition",
+		return nil, e, replication.Configuration.Problem("condition",
 			"records for topic %s have no id header, so they cannot be matched with rows; a transform probably removes it", t.Topic)
 	}
 	e.id, e.content = a.hasher.id(id), a.hasher.content(row.Record)
 	e.key = a.hasher.key(t, row.Record.Key)
 	if row.Record.Key == nil {
-		e.key = e.id // records without a key have no order among them
+		e.key = a.hasher.key(t, nil) ^ e.id // records without a key have no order among them
 	}
-	if a.find(t, e.id) >= 0 {
-		return replication.Configuration.Problem("condition",
-			"several rows for topic %s have the id %q, so records cannot be matched with rows; exclude them in the condition, or verify one table at a time", t.Topic, row.ID)
+	return t, e, nil
+}
+
+func repeatedIDError(t *topic, row *Row) error {
+	return replication.Configuration.Problem("condition",
+		"several rows for topic %s have the id %q, so records cannot be matched with rows; exclude them in the condition, or verify one table at a time", t.Topic, row.ID)
+}
+
+// find returns a topic's event in the chunk, or nil.
+func (a *audit) find(t *topic, id uint64) *event {
+	for e := range a.chunk.withID(id) {
+		if a.topicOfEvent(e) == t {
+			return e
+		}
 	}
-	a.chunk.add(e)
 	return nil
 }
 
-// find returns the index of a topic's event in the chunk, or -1.
-func (a *audit) find(t *topic, id uint64) int {
-	for i := range a.chunk.withID(id) {
-		if a.targets[a.chunk.events[i].target].topic == t {
-			return i
-		}
-	}
-	return -1
-}
-
-// compareChunk gives each row of the chunk its verdict, and empties the chunk.
-func (a *audit) compareChunk(ctx context.Context) error {
+// compareAll gives each event its verdict, from all records that are in the audit's scope. It empties the chunk.
+func (a *audit) compareAll(ctx context.Context) error {
 	for _, t := range a.topics {
 		t.rewind()
 	}
-	if err := a.readTopics(ctx); err != nil {
-		return err
-	}
-	suspects := a.findSuspects()
-	if a.chunk.hasAbsent() || len(suspects) > 0 {
-		if err := a.catchUp(ctx); err != nil {
+	if a.since > earliest {
+		if err := a.placeWindowsSince(ctx); err != nil {
 			return err
 		}
-		suspects = a.findSuspects()
 	}
-	if a.chunk.hasAbsent() || a.census != nil {
+	found, err := a.readAndCatchUp(ctx)
+	if err != nil {
+		return err
+	}
+	if found.absent || a.census != nil {
 		if err := a.readDeadLetters(ctx); err != nil {
 			return err
 		}
 	}
-	verdicts := a.judgeChunk()
-	if err := a.markStale(ctx, suspects, verdicts); err != nil {
+	if err := a.judge(ctx, found); err != nil {
 		return err
 	}
-	a.verdicts = append(a.verdicts, verdicts...)
+	for _, t := range a.topics {
+		t.inChunk = false
+	}
 	a.chunk.reset()
+	clear(a.otherKeys)
 	return nil
 }
 
-// catchUp waits for the relay and reads what it has sent meanwhile. Waiting only when a record is
-// absent or out of order spares a clean audit the wait for an idle Debezium, which never confirms the end of the WAL.
-func (a *audit) catchUp(ctx context.Context) error {
-	if a.awaited {
-		return nil
+// readAndCatchUp reads the topics. If a record is absent or out of order, it waits for the relay and reads what that has
+// sent meanwhile. A clean audit is spared the wait for an idle Debezium, which never confirms the end of the WAL.
+func (a *audit) readAndCatchUp(ctx context.Context) (findings, error) {
+	for {
+		if err := a.readTopics(ctx); err != nil {
+			return findings{}, err
+		}
+		found, err := a.survey(ctx)
+		if err != nil || a.awaited || (!found.absent && !found.suspect) {
+			return found, err
+		}
+		if err := a.awaitDelivery(ctx); err != nil {
+			return found, err
+		}
 	}
-	a.awaited = true
-	if a.cfg.Progress != nil {
-		a.cfg.Progress(Progress{Rows: a.progress.Rows, Records: a.progress.Records, Waiting: true})
-	}
-	if err := a.cfg.Source.AwaitDelivery(ctx); err != nil {
-		return err
-	}
-	return a.readTopics(ctx)
 }
 
-func (a *audit) count(counter *int) {
-	*counter++
-	if *counter%progressEvery == 1 && a.cfg.Progress != nil {
-		a.cfg.Progress(a.progress)
-	}
+func (a *audit) awaitDelivery(ctx context.Context) error {
+	a.awaited = true
+	return a.meter.wait(func() error { return a.cfg.Source.AwaitDelivery(ctx) })
 }

@@ -2,6 +2,7 @@ package verify_test
 
 import (
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -40,6 +41,9 @@ func TestCleanupNeverCausesMissingEvents(t *testing.T) {
 		}
 		m.rows = m.rows[random.IntN(20) : 200-random.IntN(20)] // pruned, and outside the condition
 		random.Shuffle(len(m.rows), func(i, j int) { m.rows[i], m.rows[j] = m.rows[j], m.rows[i] })
+		if seed%2 == 0 {
+			m.tempDir = os.DevNull // so it works in chunks
+		}
 		if got := m.audit(t, 70+random.IntN(300)); got.Matching+got.Undecidable+got.Stale != len(m.rows) || got.Stale > stale {
 			t.Errorf("seed %d: %+v", seed, got)
 		}
@@ -69,8 +73,10 @@ func TestHoleIsFoundDespiteRetention(t *testing.T) {
 			}
 			m.offsets.Start = 50
 			want := verify.Counts{Rows: len(m.rows), Matching: tc.retained, Missing: tc.missing, Undecidable: 55 - tc.missing}
-			if got := m.audit(t, oneChunk); got != want {
-				t.Errorf("got %+v, want %+v", got, want)
+			for _, chunkRows := range []int{oneChunk, 30} {
+				if got := m.audit(t, chunkRows); got != want {
+					t.Errorf("%d rows in memory: got %+v, want %+v", chunkRows, got, want)
+				}
 			}
 		})
 	}
@@ -110,8 +116,11 @@ func TestLostNewestEventIsFoundDespiteCompaction(t *testing.T) {
 
 func TestCountsDoNotDependOnChunkSize(t *testing.T) {
 	t.Parallel()
-	for _, chunkRows := range []int{7, 50, 100, oneChunk} {
+	for i, chunkRows := range []int{7, 7, 50, 50, 100, 100, oneChunk} {
 		m := newModel(verify.DeclaredOrder)
+		if i%2 == 1 {
+			m.tempDir = os.DevNull // so it works in chunks
+		}
 		m.deliver(m.insert(0))
 		late := m.insert(0)
 		m.insert(0)

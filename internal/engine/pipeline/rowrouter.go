@@ -24,6 +24,9 @@ func (o *Options) NewRowRouter(rel *schema.Relation) (*RowRouter, error) {
 	return &RowRouter{options: o, table: t, nowMs: time.Now().UnixMilli()}, nil
 }
 
+// IDColumn returns the column that becomes the record's id header.
+func (r *RowRouter) IDColumn() *schema.Column { return &r.table.rel.Columns[r.table.idColumn] }
+
 // KeyColumn returns the column that becomes the record's key.
 func (r *RowRouter) KeyColumn() *schema.Column { return &r.table.rel.Columns[r.table.keyColumn] }
 

@@ -13,7 +13,8 @@ import (
 const (
 	fetchVersion  = 11
 	fetchWait     = 500 * time.Millisecond
-	fetchBytes    = 1 << 20  // a broker returns the first batch whole even if it is larger
+	minFetchBytes = 64 << 10 // a broker returns the first batch whole even if it is larger
+	fetchBytes    = 1 << 20
 	maxFetchBytes = 64 << 20 // below sarama.MaxResponseSize
 )
 
@@ -35,10 +36,11 @@ type Record struct {
 // transactions in the range to end, and skips offsets that retention has deleted. An error from
 // visit ends the read and is returned unchanged.
 func (r *Reader) Read(ctx context.Context, p Partition, offsets Range, visit func(Record) error) error {
-	for offsets.Start < offsets.End {
+	// The requests start small and grow, so that a short read does not fetch much more than it visits.
+	for size := int32(minFetchBytes); offsets.Start < offsets.End; size = min(2*size, fetchBytes) {
 		var fetched page
 		err := r.retry(ctx, func() (err error) {
-			fetched, err = r.nextPage(ctx, p, offsets.Start)
+			fetched, err = r.nextPage(ctx, p, offsets.Start, size)
 			return err
 		})
 		if err != nil {
@@ -78,8 +80,8 @@ func visitBatch(batch *sarama.RecordBatch, offsets Range, visit func(Record) err
 }
 
 // nextPage returns a page that ends after offset, or an error.
-func (r *Reader) nextPage(ctx context.Context, p Partition, offset int64) (page, error) {
-	for size := int32(fetchBytes); size <= maxFetchBytes; size *= 2 {
+func (r *Reader) nextPage(ctx context.Context, p Partition, offset int64, size int32) (page, error) {
+	for ; size <= maxFetchBytes; size *= 2 {
 		block, err := r.fetch(ctx, p, offset, size)
 		if errors.Is(err, sarama.ErrOffsetOutOfRange) {
 			return r.skipDeleted(ctx, p, offset)

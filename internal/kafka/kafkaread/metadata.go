@@ -3,6 +3,7 @@ package kafkaread
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/IBM/sarama"
 )
@@ -59,6 +60,14 @@ type Range struct {
 	End   int64
 }
 
+// Len is the number of offsets.
+func (r Range) Len() int64 { return max(0, r.End-max(0, r.Start)) }
+
+// Intersect returns the offsets that are in both ranges.
+func (r Range) Intersect(other Range) Range {
+	return Range{Start: max(r.Start, other.Start), End: min(r.End, other.End)}
+}
+
 // Offsets returns a partition's log start offset and its high watermark.
 func (r *Reader) Offsets(ctx context.Context, p Partition) (Range, error) {
 	var offsets Range
@@ -73,6 +82,26 @@ func (r *Reader) Offsets(ctx context.Context, p Partition) (Range, error) {
 		return Range{}, fmt.Errorf("list offsets of partition %s: %w", p, err)
 	}
 	return offsets, nil
+}
+
+// OffsetAt returns the first offset whose record has a timestamp of at least the given time, or else the high watermark.
+// The time must not be before 1970.
+func (r *Reader) OffsetAt(ctx context.Context, p Partition, at time.Time) (offset int64, err error) {
+	err = r.retry(ctx, func() error {
+		// The end is listed first. Otherwise, it could skip a record that was appended between the two requests.
+		end, err := r.listOffset(ctx, p, sarama.OffsetNewest)
+		if err != nil {
+			return err
+		}
+		if offset, err = r.listOffset(ctx, p, at.UnixMilli()); offset < 0 {
+			offset = end
+		}
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("find the offset of a time in partition %s: %w", p, err)
+	}
+	return offset, nil
 }
 
 func (r *Reader) listOffset(ctx context.Context, p Partition, which int64) (int64, error) {
