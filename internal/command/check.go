@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/mattn/go-isatty"
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +29,7 @@ func runCheck(ctx context.Context, s *settings.Settings, p daemon.Process) error
 		Config:        config,
 		Kafka:         s.Kafka,
 		Targets:       s.Targets(),
+		RowRetention:  rowRetention(s),
 		RouterOptions: s.Router,
 		CommandLine:   commandLine(s, p.Args),
 		DefaultTables: s.TablesAreDefault(),
@@ -64,4 +66,10 @@ func commandLine(s *settings.Settings, args []string) (given []check.Option) {
 		given = append(given, check.Option{Name: o.Name, Value: o.Value, Secret: o.Hidden})
 	}
 	return given
+}
+
+// rowRetention is the retention that the relay's files give the pruner, or else the pruner's default.
+func rowRetention(s *settings.Settings) time.Duration {
+	pruner, _ := s.Pruner() // a mistake in its options is the pruner's to report, and leaves the other values set
+	return pruner.Prune.Retention
 }

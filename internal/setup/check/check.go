@@ -26,6 +26,7 @@ type Config struct {
 	relay.Config // without a producer
 	Kafka        kafka.Config
 	Targets      router.Targets // topics that rows go to
+	RowRetention time.Duration  // of the pruner
 
 	// For suggestions.
 	RouterOptions router.Options

@@ -35,6 +35,7 @@ func (n *notes) brokers(ctx context.Context) {
 	for i := range s.Topics {
 		n.topic(&s.Topics[i])
 	}
+	n.deadLetterRetention(ctx, s)
 	if err != nil {
 		n.fail("topics", err)
 	}
