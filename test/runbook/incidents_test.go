@@ -115,15 +115,15 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	requireWords(o.t, report, id+`": dead-lettered`, "dead letter in topic "+deadTopic, "RECORD_TOO_LARGE")
 
 	output, code := o.Shell(advised(o.t, report, "outbox-relay ") + " -resend.confirm " + smallRequests) // the cause remains
-	if requireWords(o.t, output, "2 delivered, 1 dead-lettered", "RECORD_TOO_LARGE"); code != exitOperator || strings.Contains(output, "resend complete") {
+	if requireWords(o.t, output, "1 events still cannot be sent", "RECORD_TOO_LARGE"); code != exitOperator || strings.Contains(output, "resend complete") {
 		o.t.Fatalf("exit code %d after\n%s", code, output)
 	}
-	o.requireVersions("dead", 1, 3, 4, 3, 4)
+	o.requireVersions("dead", 1, 3, 4)
 
 	output = o.confirmNext(func() { o.awaitEvent(o.write("dead", 5, 0)) })
 	requireWords(o.t, output, "only in the dead-letter topic: 1.", "1 dead letters cannot be resent", "overtook", "4 delivered, 0 dead-lettered")
 	requireWords(o.t, o.MustShell(resendDeadLetters), "nothing to resend")
-	o.requireVersions("dead", 1, 3, 4, 3, 4, 5, 2, 3, 4, 5)
+	o.requireVersions("dead", 1, 3, 4, 5, 2, 3, 4, 5)
 	o.requireNoDuplicatesExcept("dead")
 	return id
 }
