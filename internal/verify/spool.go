@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"errors"
 	"os"
 	"unsafe"
 )
@@ -18,12 +19,10 @@ func newTempFile(dir string) (*tempFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &tempFile{file: file}
-	if err := os.Remove(file.Name()); err != nil {
-		f.close()
-		return nil, err
+	if err := os.Remove(file.Name()); err != nil { // some file systems cannot remove an open file
+		return nil, errors.Join(err, file.Close(), os.Remove(file.Name()))
 	}
-	return f, nil
+	return &tempFile{file: file}, nil
 }
 
 func (f *tempFile) close() {
