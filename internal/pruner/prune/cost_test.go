@@ -117,3 +117,20 @@ func TestLateRowAmongPrunedRowsStopsTheProof(t *testing.T) {
 	r.refused(r.pass(impatient, keepAnHour), replication.Transient, "has not confirmed")
 	r.wantRows(2)
 }
+
+func TestPassThatSkipsTheSearchProvesNothingNew(t *testing.T) {
+	t.Parallel()
+	r := meteredRig(t)
+	r.exec(`SELECT setval('outbox_position_seq', 5000); UPDATE outbox_relay SET done = 5000, skipped = '{[1,5000]}'`)
+	r.passAlone()
+	r.deliver(3)
+	r.settle()
+	pruner := prune.New(r.config())
+	pruner.PostponeSearch("public.outbox")
+	if err := pruner.Run(r.ctx()); err != nil {
+		t.Fatal(err)
+	}
+	r.wantRows(3)
+	r.passAlone()
+	r.wantRows(0)
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -34,7 +33,8 @@ type goal struct {
 	end pglogrepl.LSN // the commits below the horizon end here at the latest; 0 if no slot is awaited
 }
 
-// mark brings the ledgers up to now: for a pass that is neither late nor failed afterwards, everything committed before is proven.
+// mark brings the ledgers up to now: for a pass that is neither late nor failed afterwards, everything committed before is proven,
+// unless it has skipped the search of the pruned positions.
 // The order of its steps is the proof; package proof says why. An error concerns all outbox tables.
 func (r *round) mark(ctx context.Context) error {
 	if err := r.collectEvidence(ctx); err != nil || len(r.outboxes()) == 0 {
@@ -183,34 +183,6 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 	return nil
 }
 
-// deliveredBy reports whether a relay with a progress row has delivered every row of the transactions below horizon.
-func (s *pass) deliveredBy(ctx context.Context, relay string, horizon proof.XID) (done bool, err error) {
-	var unsearched cursor.Ranges
-	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		done, unsearched, err = s.cfg.Progress.Delivered(ctx, s.conn, s.table, relay, horizon)
-		return err
-	})
-	if err != nil || !done || s.searched[relay] {
-		return done, err
-	}
-	// Those transactions have ended, so none of their rows can appear in a position that an earlier step has searched.
-	for pace := s.newPacer(); len(unsearched) > 0; {
-		var late int64
-		err := s.byPosition(ctx, func(ctx context.Context) (err error) {
-			late, unsearched, err = s.positions().SearchDown(ctx, s.conn, unsearched, horizon.Before())
-			return err
-		})
-		if err != nil || late != 0 {
-			return false, err
-		}
-		if err := pace.step(ctx, backoff.Sleep); err != nil {
-			return false, err
-		}
-	}
-	s.searched[relay] = true
-	return true, nil
-}
-
 // errInterrupted is an ordinary event, such as a relay's first start, after which the next pass works.
 var errInterrupted = errors.New("changed during the pass")
 
@@ -221,7 +193,7 @@ func sameSource(a, b proof.Sighting) bool {
 
 // finishMark records the goal in the ledger if the relays have reached it, and the evidence has not changed meanwhile.
 func (s *pass) finishMark(ctx context.Context, v *view, g goal) error {
-	if s.late != nil {
+	if s.late != nil || s.search.skipped {
 		return nil
 	}
 	after, err := s.collect(v)

@@ -34,7 +34,7 @@ type pass struct {
 	layout   *catalog.Layout
 	evidence *proof.Evidence           // from before the mark
 	seen     map[string]proof.Sighting // the relays once they had passed the mark; nil until then
-	searched map[string]bool           // relays whose pruned positions have no row from before the mark
+	search   prunedSearch
 
 	until    proof.XID // only rows of transactions below it can be expired
 	aged     string    // SQL that holds for expired rows
@@ -82,7 +82,7 @@ func (s *pass) prepare(ctx context.Context) (err error) {
 		s.aged, s.safe = s.rowTime.before(s.cutoff()), "true"
 		return nil
 	}
-	s.searched = map[string]bool{}
+	s.search = prunedSearch{resting: time.Now().Before(s.nextSearch[s.table.String()]), cleared: map[string]bool{}}
 	return s.transact(ctx, s.loadLedger)
 }
 

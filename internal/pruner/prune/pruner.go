@@ -22,6 +22,8 @@ type Pruner struct {
 	told map[string]bool
 	lost *logging.Repeated
 
+	nextSearch map[string]time.Time // of the pruned positions, by table name
+
 	mu          sync.Mutex // guards status and statusIndex
 	status      Status
 	statusIndex map[string]int // into status.Tables, by table name
@@ -36,6 +38,8 @@ func New(cfg Config) *Pruner {
 		told:   map[string]bool{},
 		lost:   logging.NewRepeated(cfg.Log, "pass failed, retrying", "passes succeed again"),
 		status: initialStatus(&cfg),
+
+		nextSearch: map[string]time.Time{},
 	}
 	p.track(cfg.namedTargets())
 	return p
