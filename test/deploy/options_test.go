@@ -1,6 +1,7 @@
 package deploy_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,6 +27,23 @@ func TestOptionFiles(t *testing.T) {
 		}})
 		if code, err := pruner.Wait(wait.Context(t, time.Minute)); code != 1 || err != nil {
 			t.Errorf("%s: exit %d (%v):\n%s", file, code, err, pruner.Tail(5))
+		}
+	}
+}
+
+func TestExampleFilesOfferDeadLetters(t *testing.T) {
+	t.Parallel()
+	for _, dir := range []string{"systemd", "kubernetes", "compose"} {
+		example := read(t, filepath.Join("deploy", dir, "outbox.conf"))
+		for text, want := range map[string]bool{example: false, strings.ReplaceAll(example, "\n#errors.", "\nerrors."): true} {
+			file := filepath.Join(t.TempDir(), "outbox.conf")
+			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			out := succeed(t, proctest.Build(t, procs.RelayPackage), "-config", file, "-config.print")
+			if strings.Contains(out, "-errors.tolerance=all") != want {
+				t.Errorf("%s: dead letters should be on: %t\n%s", dir, want, out)
+			}
 		}
 	}
 }
