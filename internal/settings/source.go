@@ -69,8 +69,9 @@ func (s *Settings) declareTables(g *options.Group) {
 	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
 	g.Bool(&s.Router.MessageFieldsNull, "message.fields.null.include", false, "keep the null fields of logical messages")
 	options.Parsed(g, &s.Relay.Errors.Unlisted, "table.unnamed.handling.mode", string(pipeline.UnlistedPause),
-		"how to handle rows of a published table that looks like an outbox but is in no list: fail exits, warn ignores them, "+
-			"pause waits for a fix if the publication names the table and warns otherwise, auto exits where pause waits",
+		"what to do with a row of a published table that looks like an outbox but is in no list. "+
+			"With pause, the relay waits until you list or unpublish the table; with auto or fail, it exits; with warn, it ignores the row. "+
+			"If the publication does not name the table, as with FOR ALL TABLES, pause and auto only warn",
 		word[pipeline.UnlistedMode], options.OneOf("pause", "auto", "fail", "warn"))
 	list(&s.Relay.ExcludeColumns, "column.exclude.list", "", "`columns` to exclude, as regular expressions that match the full schema.table.column name")
 }
