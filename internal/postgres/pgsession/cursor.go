@@ -1,6 +1,7 @@
 package pgsession
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,10 @@ const (
 	maxBatchRows = 10_000
 	// batchGrowth limits the rows of a FETCH, relative to the previous one.
 	batchGrowth = 8
+	// One more FETCH is in flight for each roundTripPerFetch of the round-trip time, which allows 130 MB/s at
+	// any distance. Each needs a batch of its own, so maxInFlight bounds the memory.
+	roundTripPerFetch = 4 * time.Millisecond
+	maxInFlight       = 24
 )
 
 // ErrUnstableRows means that a query returned other rows when it was repeated in the same snapshot.
@@ -32,9 +37,7 @@ var ErrUnstableRows = errors.New("the query returned different rows when it was 
 func ReadRows(ctx context.Context, conn *pgx.Conn, sql string, do func(values [][]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &cursorReader{conn: conn.PgConn(), seed: maphash.MakeSeed(), full: make(chan *rowBatch, 2), free: make(chan *rowBatch, 2)}
-	r.free <- new(rowBatch)
-	r.free <- new(rowBatch)
+	r := &cursorReader{conn: conn.PgConn(), seed: maphash.MakeSeed(), full: make(chan *rowBatch, maxInFlight+1), free: make(chan *rowBatch, maxInFlight+1)}
 	var readErr, doErr error
 	go func() {
 		defer close(r.full)
@@ -66,6 +69,10 @@ type cursorReader struct {
 	seed       maphash.Seed
 	full, free chan *rowBatch
 
+	batches   int           // that exist
+	roundTrip time.Duration // the shortest so far
+	narrow    bool          // the latest rows fit into a batch, so the next ones can be requested ahead
+
 	passed   int64 // rows that were put into batches
 	trailing int64 // the position of the second cursor
 	sentAt   time.Time
@@ -92,7 +99,7 @@ func (r *cursorReader) run(ctx context.Context, sql string) error {
 			return err
 		}
 	}
-	if _, err := r.await(ctx, cap(r.free)); err != nil {
+	if err := r.releaseBatches(ctx); err != nil {
 		return err
 	}
 	return r.exec(ctx, "CLOSE "+leadingCursor+"; CLOSE "+trailingCursor+"; "+extraSQL(Settings{IdleInTransaction: idleLimit}))
@@ -115,35 +122,112 @@ func (r *cursorReader) open(ctx context.Context, sql string) (idleLimit string, 
 	if err != nil {
 		return "", err
 	}
+	r.roundTrip = time.Since(r.sentAt)
 	return string(results[0].Rows[0][0]), nil
 }
 
-// fetch passes on up to count rows, and returns how many to fetch next, or 0 at the end.
-func (r *cursorReader) fetch(ctx context.Context, count int) (next int, _ error) {
-	batch, err := r.await(ctx, 1)
+// request is a FETCH in flight. Its batch is reserved, so that the response can be read without waiting for the caller.
+type request struct {
+	count  int
+	batch  *rowBatch
+	sentAt time.Time
+}
+
+// burst is a series of pipelined requests.
+type burst struct {
+	pipeline *pgconn.Pipeline
+	inFlight []request
+	count    int // of the next request; 0 after the last row
+
+	// Once a row was discarded or is oversized, all later rows of the burst are discarded.
+	excess    []excessRow
+	oversized bool
+}
+
+func (b *burst) overflowed() bool { return b.oversized || len(b.excess) > 0 }
+
+// fetch passes on rows for as long as the caller frees batches in time. It returns how many to request next, or 0 at the end.
+func (r *cursorReader) fetch(ctx context.Context, count int) (next int, err error) {
+	batch, err := r.take(ctx)
 	if err != nil {
 		return 0, err
 	}
-	var excess []excessRow
-	rows, bytes := 0, 0
-	err = r.query(ctx, leadingCursor, count, func(values [][]byte) {
-		size := rowSize(values)
-		if rows, bytes = rows+1, bytes+size; rows == 1 || bytes <= batchLimit {
-			batch.add(values)
-		} else {
-			excess = append(excess, excessRow{size: size, hash: r.hash(values)})
+	b := &burst{pipeline: r.conn.StartPipeline(ctx), count: count}
+	err = b.send(batch)
+	for err == nil && len(b.inFlight) > 0 {
+		if err = r.sendAhead(b); err == nil {
+			err = r.receive(b)
 		}
-	})
-	if err == nil {
-		err = r.pass(ctx, batch)
 	}
-	for err == nil && len(excess) > 0 {
-		excess, err = r.refetch(ctx, excess)
+	err, r.sentAt = cmp.Or(err, b.pipeline.Close()), time.Now()
+	if err == nil && b.oversized {
+		err = r.releaseBatches(ctx)
 	}
-	if err != nil || rows < count {
-		return 0, err
+	for err == nil && len(b.excess) > 0 {
+		b.excess, err = r.refetch(ctx, b.excess)
 	}
-	return max(1, min(batchTarget/(bytes/rows+1), batchGrowth*count, maxBatchRows)), nil
+	return b.count, err
+}
+
+func (b *burst) send(batch *rowBatch) error {
+	b.inFlight = append(b.inFlight, request{count: b.count, batch: batch, sentAt: time.Now()})
+	b.pipeline.SendQueryParams(fetchSQL(leadingCursor, b.count), nil, nil, nil, nil)
+	return b.pipeline.Sync()
+}
+
+func fetchSQL(cursor string, count int) string {
+	return fmt.Sprintf("FETCH FORWARD %d FROM %s", count, cursor)
+}
+
+// depth is how many requests may be in flight.
+func (r *cursorReader) depth() int { return min(1+int(r.roundTrip/roundTripPerFetch), maxInFlight) }
+
+func (r *cursorReader) sendAhead(b *burst) error {
+	for b.count > 0 && r.narrow && !b.overflowed() && len(b.inFlight) < r.depth() {
+		batch := r.tryTake()
+		if batch == nil {
+			break
+		}
+		if err := b.send(batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// receive reads the oldest response, and hands its batch to the caller. It has no deadline, because the first FETCH may sort a whole table.
+func (r *cursorReader) receive(b *burst) error {
+	req := b.inFlight[0]
+	b.inFlight = b.inFlight[1:]
+	response, err := b.pipeline.GetResults()
+	result, ok := response.(*pgconn.ResultReader)
+	if !ok {
+		return cmp.Or(err, fmt.Errorf("unexpected response %T to FETCH", response))
+	}
+	rows, bytes := 0, 0
+	for result.NextRow() {
+		values := result.Values()
+		size := rowSize(values)
+		if rows, bytes = rows+1, bytes+size; !b.overflowed() && (rows == 1 || bytes <= batchLimit) {
+			req.batch.add(values)
+			b.oversized = bytes > batchLimit
+		} else {
+			b.excess = append(b.excess, excessRow{size: size, hash: r.hash(values)})
+		}
+	}
+	if _, err := result.Close(); err != nil {
+		return err
+	}
+	if _, err := b.pipeline.GetResults(); err != nil { // of the Sync
+		return err
+	}
+	r.roundTrip = min(r.roundTrip, time.Since(req.sentAt))
+	r.pass(req.batch)
+	if b.count = 0; rows == req.count {
+		b.count = max(1, min(batchTarget/(bytes/rows+1), batchGrowth*req.count, maxBatchRows))
+		r.narrow = bytes/rows <= batchLimit
+	}
+	return nil
 }
 
 // refetch passes on as many of the excess rows as fit into a batch, and returns the others.
@@ -152,7 +236,7 @@ func (r *cursorReader) refetch(ctx context.Context, excess []excessRow) ([]exces
 	for bytes := excess[0].size; count < len(excess) && bytes+excess[count].size <= batchLimit; count++ {
 		bytes += excess[count].size
 	}
-	batch, err := r.await(ctx, 1)
+	batch, err := r.take(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -173,12 +257,16 @@ func (r *cursorReader) refetch(ctx context.Context, excess []excessRow) ([]exces
 	if batch.rows != count {
 		return nil, ErrUnstableRows
 	}
-	return excess[count:], r.pass(ctx, batch)
+	oversized := len(batch.data) > batchLimit
+	if r.pass(batch); oversized {
+		err = r.releaseBatches(ctx)
+	}
+	return excess[count:], err
 }
 
-// query has no deadline, because the first FETCH may sort a whole table.
+// query has no deadline, because the first FETCH from a cursor may sort a whole table.
 func (r *cursorReader) query(ctx context.Context, cursor string, count int, row func([][]byte)) error {
-	result := r.conn.ExecParams(ctx, fmt.Sprintf("FETCH FORWARD %d FROM %s", count, cursor), nil, nil, nil, nil)
+	result := r.conn.ExecParams(ctx, fetchSQL(cursor, count), nil, nil, nil, nil)
 	for result.NextRow() {
 		row(result.Values())
 	}
@@ -187,29 +275,49 @@ func (r *cursorReader) query(ctx context.Context, cursor string, count int, row 
 	return err
 }
 
-// pass hands a batch to the caller. After an oversized row, it reads no further until that row is released.
-func (r *cursorReader) pass(ctx context.Context, batch *rowBatch) error {
+// pass hands a batch to the caller.
+func (r *cursorReader) pass(batch *rowBatch) {
 	r.passed += int64(batch.rows)
-	oversized := len(batch.data) > batchLimit
 	r.full <- batch
-	if !oversized {
+}
+
+// tryTake returns a free batch, or nil. Beside those in flight, there is one for the caller to work on.
+func (r *cursorReader) tryTake() *rowBatch {
+	select {
+	case batch := <-r.free:
+		return batch
+	default:
+	}
+	if r.batches > r.depth() {
 		return nil
 	}
-	if _, err := r.await(ctx, cap(r.free)); err != nil {
-		return err
+	r.batches++
+	return new(rowBatch)
+}
+
+func (r *cursorReader) take(ctx context.Context) (*rowBatch, error) {
+	if batch := r.tryTake(); batch != nil {
+		return batch, nil
 	}
-	for range cap(r.free) {
-		r.free <- new(rowBatch)
+	return r.await(ctx)
+}
+
+// releaseBatches waits until the caller is done with all rows, and frees their memory. That keeps two oversized rows apart.
+func (r *cursorReader) releaseBatches(ctx context.Context) error {
+	for ; r.batches > 0; r.batches-- {
+		if _, err := r.await(ctx); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// await takes a number of free batches and returns the last. It sends heartbeats while it waits.
-func (r *cursorReader) await(ctx context.Context, batches int) (batch *rowBatch, _ error) {
-	for batches > 0 {
+// await waits for a free batch, and sends heartbeats meanwhile.
+func (r *cursorReader) await(ctx context.Context) (*rowBatch, error) {
+	for {
 		select {
-		case batch = <-r.free:
-			batches--
+		case batch := <-r.free:
+			return batch, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(time.Until(r.sentAt.Add(HeartbeatInterval))):
@@ -218,7 +326,6 @@ func (r *cursorReader) await(ctx context.Context, batches int) (batch *rowBatch,
 			}
 		}
 	}
-	return batch, nil
 }
 
 func (r *cursorReader) exec(ctx context.Context, sql string) error {
@@ -236,57 +343,3 @@ func (r *cursorReader) hash(values [][]byte) uint64 {
 	}
 	return h.Sum64()
 }
-
-// rowBatch holds the values of rows back to back.
-type rowBatch struct {
-	rows    int
-	data    []byte
-	lengths []int32
-}
-
-const nullLength = -1
-
-func valueLength(value []byte) int32 {
-	if value == nil {
-		return nullLength
-	}
-	return int32(len(value))
-}
-
-// rowSize is the memory that a row takes in a batch.
-func rowSize(values [][]byte) int {
-	size := 4 * len(values)
-	for _, value := range values {
-		size += len(value)
-	}
-	return size
-}
-
-func (b *rowBatch) add(values [][]byte) {
-	if b.data == nil {
-		b.data = make([]byte, 0, rowSize(values)) // not nil, so that an empty value differs from NULL
-	}
-	b.rows++
-	for _, value := range values {
-		b.data, b.lengths = append(b.data, value...), append(b.lengths, valueLength(value))
-	}
-}
-
-func (b *rowBatch) each(do func([][]byte) error) error {
-	values := make([][]byte, len(b.lengths)/max(1, b.rows))
-	data, lengths := b.data, b.lengths
-	for range b.rows {
-		for i := range values {
-			if values[i] = nil; lengths[i] != nullLength {
-				values[i], data = data[:lengths[i]:lengths[i]], data[lengths[i]:]
-			}
-		}
-		lengths = lengths[len(values):]
-		if err := do(values); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (b *rowBatch) reset() { *b = rowBatch{data: b.data[:0], lengths: b.lengths[:0]} }

@@ -1,17 +1,24 @@
 package pgsession_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"net"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -35,9 +42,62 @@ func readAll(ctx context.Context, conn *pgx.Conn, sql string) (rows []string, er
 // Runs of large rows after runs of small ones overflow a batch.
 func TestReadRowsEqualsAPlainQuery(t *testing.T) {
 	t.Parallel()
+	for name, roundTrip := range map[string]time.Duration{"near": 0, "distant": 20 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) { testReadRowsEqualsAPlainQuery(t, roundTrip) })
+	}
+}
+
+// distant returns the address of a database behind a link with the given round-trip time.
+func distant(t *testing.T, db *pgtest.DB, roundTrip time.Duration) (dsn string) {
+	t.Helper()
+	server := fmt.Sprintf("127.0.0.1:%d", db.Server.Port())
+	proxy, err := faultproxy.ListenWide(server)
+	must(t, err)
+	t.Cleanup(func() { must(t, proxy.Close()) })
+	proxy.Set(faultproxy.ToServer, faultproxy.Faults{Delay: roundTrip})
+	return strings.Replace(db.DSN, server, proxy.Addr(), 1)
+}
+
+// fetchCounter records how many FETCH statements were in flight at most.
+type fetchCounter struct {
+	net.Conn
+	inFlight, most atomic.Int64
+}
+
+func (c *fetchCounter) Write(p []byte) (int, error) {
+	c.most.Store(max(c.most.Load(), c.inFlight.Add(int64(bytes.Count(p, []byte("FETCH"))))))
+	return c.Conn.Write(p)
+}
+
+func (c *fetchCounter) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.inFlight.Add(-int64(bytes.Count(p[:n], []byte("FETCH")))) // the command tag
+	return n, err
+}
+
+func TestReadRowsFillsALongRoundTrip(t *testing.T) {
+	t.Parallel()
+	config, err := pgx.ParseConfig(distant(t, pgtest.NewDB(t), 80*time.Millisecond))
+	must(t, err)
+	counter := new(fetchCounter)
+	config.AfterNetConnect = func(_ context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
+		counter.Conn = conn
+		return counter, nil
+	}
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	must(t, err)
+	defer pgsession.Close(conn) //nolint:errcheck // the test is over
+	rows, err := readAll(t.Context(), conn, `SELECT repeat('x', 10000) FROM generate_series(1, 1500)`)
+	if most := counter.most.Load(); err != nil || len(rows) != 1500 || most < 16 || most > 32 {
+		t.Errorf("got %d rows with up to %d requests in flight, want enough for 100 MB/s in bounded memory: %v", len(rows), most, err)
+	}
+}
+
+func testReadRowsEqualsAPlainQuery(t *testing.T, roundTrip time.Duration) {
+	t.Parallel()
 	db := pgtest.NewDB(t)
 	db.Exec(t, `CREATE TABLE sizes (id serial, size int)`)
-	conn := connect(t, db.DSN, "reader")
+	conn := connect(t, distant(t, db, roundTrip), "reader")
 	const sql = `SELECT id, repeat('x', size), '', NULL FROM sizes`
 	for seed := range uint64(6) {
 		random := rand.New(rand.NewPCG(seed, 0))
