@@ -41,7 +41,7 @@ func Connect(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
 	defer cancel()
-	if err := PinIfDirect(ctx, conn.PgConn()); err != nil {
+	if err := pinIfDirect(ctx, conn.PgConn(), ownBackendPIDSQL(config.RuntimeParams["application_name"])); err != nil {
 		Close(conn) //nolint:errcheck // the first error is the cause
 		return nil, err
 	}

@@ -34,8 +34,10 @@ var networkLimits = Settings{
 
 const connectionCheck = "client_connection_check_interval"
 
-// supportedSQL selects the settings that the server has. Only Linux accepts connectionCheck in every version.
-const supportedSQL = `pg_catalog.current_setting(name, true) IS NOT NULL AND (name <> '` + connectionCheck + `' OR pg_catalog.version() ~ 'linux')`
+// supportedSQL selects the settings that the server has. Only Linux accepts connectionCheck in every version,
+// and other systems log each attempt to set tcp_user_timeout.
+const supportedSQL = `pg_catalog.current_setting(name, true) IS NOT NULL
+	AND (name NOT IN ('` + connectionCheck + `', 'tcp_user_timeout') OR pg_catalog.version() ~ 'linux')`
 
 // IdleInTransaction is the setting that ends the transaction of a frozen client, also behind a pooler.
 const IdleInTransaction = "idle_in_transaction_session_timeout"

@@ -100,14 +100,26 @@ func pin(ctx context.Context, conn *pgconn.PgConn, extra Settings) error {
 // Such a proxy has to announce a process id of its own, in order to route cancel requests.
 // It queries each connection only once.
 func PinIfDirect(ctx context.Context, conn *pgconn.PgConn) error {
+	return pinIfDirect(ctx, conn, backendPIDSQL)
+}
+
+// ownBackendPIDSQL is backendPIDSQL, but 0 unless the backend was started with the given application_name. Some
+// poolers announce a counter, which can equal the small pid of a server in a container. But a shared backend was started under the
+// pooler's name. set_config returns the name as the server stores it, which may be truncated.
+func ownBackendPIDSQL(application string) string {
+	return `SELECT CASE WHEN reset_val = pg_catalog.set_config(name, E` + literal(strings.ReplaceAll(application, `\`, `\\`)) + `, true)
+		THEN pg_catalog.pg_backend_pid() ELSE 0 END FROM pg_catalog.pg_settings WHERE name = 'application_name'`
+}
+
+func pinIfDirect(ctx context.Context, conn *pgconn.PgConn, pidSQL string) error {
 	if _, known := conn.CustomData()[directKey]; known {
 		return nil
 	}
-	pid, err := BackendPID(ctx, conn)
+	pid, err := queryPID(ctx, conn, pidSQL)
 	if err != nil {
 		return err
 	}
-	direct := uint32(pid) == conn.PID()
+	direct := pid != 0 && uint32(pid) == conn.PID()
 	if direct {
 		if err := Pin(ctx, conn); err != nil {
 			return err
@@ -138,7 +150,13 @@ func extraSQL(extra Settings) string {
 // BackendPID queries the id of the server process. Unlike PgConn.PID, it is also correct
 // behind a proxy. The connection must not be in a transaction.
 func BackendPID(ctx context.Context, conn *pgconn.PgConn) (int32, error) {
-	results, err := conn.Exec(ctx, beginUnpinnedSQL+"SELECT pg_catalog.pg_backend_pid(); COMMIT").ReadAll()
+	return queryPID(ctx, conn, backendPIDSQL)
+}
+
+const backendPIDSQL = "SELECT pg_catalog.pg_backend_pid()"
+
+func queryPID(ctx context.Context, conn *pgconn.PgConn, sql string) (int32, error) {
+	results, err := conn.Exec(ctx, beginUnpinnedSQL+sql+"; COMMIT").ReadAll()
 	if err != nil {
 		return 0, fmt.Errorf("query the backend pid: %w", err)
 	}

@@ -21,6 +21,9 @@ import (
 type Proxy struct {
 	// RejectReplication answers replication connections as PgBouncer before 1.23 does.
 	RejectReplication bool
+	// CollidingPID is a pooler whose own process id happens to equal the backend's. Like PgDog and
+	// Supavisor, it starts the backend under its own application_name.
+	CollidingPID bool
 	// Authenticate, if set, checks a cleartext password, as RDS does for IAM authentication.
 	Authenticate func(endpoint, user, password string) error
 }
@@ -74,6 +77,9 @@ func (p Proxy) serve(client net.Conn, server *pgserver.Server) error {
 		}
 	}
 	maps.DeleteFunc(startup.Parameters, func(name, _ string) bool { return !slices.Contains(forwardedParameters, name) })
+	if p.CollidingPID {
+		startup.Parameters["application_name"] = "pooler"
+	}
 	packet, err := startup.Encode(nil)
 	if err != nil {
 		return err
@@ -90,7 +96,7 @@ func (p Proxy) serve(client net.Conn, server *pgserver.Server) error {
 		}
 		sent <- errors.Join(err, backend.Close())
 	}()
-	return errors.Join(copyWithFalsePID(client, backend), client.Close(), <-sent)
+	return errors.Join(p.copyResponses(client, backend), client.Close(), <-sent)
 }
 
 func (p Proxy) authenticate(protocol *pgproto3.Backend, endpoint, user string) error {
@@ -110,7 +116,7 @@ func (p Proxy) authenticate(protocol *pgproto3.Backend, endpoint, user string) e
 	return nil
 }
 
-func copyWithFalsePID(client io.Writer, backend io.Reader) error {
+func (p Proxy) copyResponses(client io.Writer, backend io.Reader) error {
 	const backendKeyData = 'K'
 	for header := make([]byte, 5); header[0] != backendKeyData; {
 		if _, err := io.ReadFull(backend, header); err != nil {
@@ -120,7 +126,7 @@ func copyWithFalsePID(client io.Writer, backend io.Reader) error {
 		if _, err := io.ReadFull(backend, body); err != nil {
 			return err
 		}
-		if header[0] == backendKeyData {
+		if header[0] == backendKeyData && !p.CollidingPID {
 			body[0] ^= 0x40
 		}
 		if _, err := client.Write(slices.Concat(header, body)); err != nil {
