@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
@@ -221,6 +222,8 @@ func TestCommitThatWaitsForAStandby(t *testing.T) {
 		h.wantRows(t, done, "2")
 	})
 
+	t.Run("is blamed on the standby only if it is a relay's", func(t *testing.T) { testStalledCommits(t, pgtest.CreateDB(t, server)) })
+
 	t.Run("delays the snapshot of a new slot", func(t *testing.T) { testExportedSnapshot(t, pgtest.CreateDB(t, server)) })
 
 	t.Run("is released once the relay is that standby", func(t *testing.T) {
@@ -236,6 +239,28 @@ func TestCommitThatWaitsForAStandby(t *testing.T) {
 		commit.await(t)
 		awaitReport(t, &h.unchecked, "includes the relay")
 	})
+}
+
+// The application shares the relay's login, which has a default role. Its batch job is one long statement with many commits.
+func testStalledCommits(t *testing.T, db *pgtest.DB) {
+	db.Exec(t, outboxTable+`; CREATE ROLE `+db.Name+`_owner; GRANT ALL ON outbox TO `+db.Name+`_owner;
+		CREATE ROLE `+db.Name+` LOGIN IN ROLE `+db.Name+`_owner`)
+	as := func(application string) *pgtest.DB {
+		return &pgtest.DB{Server: db.Server, Name: db.Name, DSN: db.DSN + "&user=" + db.Name + "&application_name=" + application}
+	}
+	job := insertSynchronously(t, as("backfill"), 1)
+	defer job.release(t)
+	own := insertSynchronously(t, as("outbox-relay@leader"), 2)
+	defer own.release(t)
+	awaitTrue(t, db, `SELECT clock_timestamp() - query_start > $2 FROM pg_stat_activity WHERE pid = $1`, own.pid, visibility.StallLimit)
+	defer db.Exec(t, `ALTER ROLE `+db.Name+` RESET role`)
+	for _, role := range []string{"none", db.Name + "_owner"} {
+		db.Exec(t, `ALTER ROLE `+db.Name+` SET role = '`+role+`'`)
+		stall, err := visibility.Stalled(t.Context(), as("outbox-relay@standby").Connect(t))
+		if want := fmt.Sprintf("backend %d ", own.pid); err != nil || !strings.Contains(fmt.Sprint(stall), want) {
+			t.Errorf("with the default role %s: got %v and %v, want %s", role, stall, err, want)
+		}
+	}
 }
 
 // stallReporter passes on why a start waits for a standby.

@@ -57,25 +57,29 @@ func (s *Stall) Error() string {
 // StallLimit is how long a commit may wait for a standby before that is reported.
 const StallLimit = 2 * time.Second
 
-// A role sees the wait events of its own backends without any privilege.
-const stalledSQL = `SELECT standbys, pid, extract(epoch FROM pg_catalog.clock_timestamp() - query_start)::float8
-	FROM (SELECT ` + StandbysSQL + `) setting (standbys), pg_catalog.pg_stat_activity
-	WHERE standbys <> '' AND wait_event = 'SyncRep' AND datname = pg_catalog.current_database() AND usename = session_user
-		AND query_start IS NOT NULL
-	ORDER BY query_start LIMIT 1`
+// stalledSQL looks only at relays, whose application_name is the program, "@" and the host. PostgreSQL does not show when
+// a wait began, and query_start is close to that only for short statements: a batch job may commit many times in one.
+const stalledSQL = `SELECT standbys, (SELECT ARRAY[pid, extract(epoch FROM pg_catalog.clock_timestamp() - query_start)]::float8[]
+		FROM pg_catalog.pg_stat_activity
+		WHERE wait_event = 'SyncRep' AND datname = pg_catalog.current_database() AND usename = session_user AND query_start IS NOT NULL
+			AND pg_catalog.split_part(application_name, '@', 1) = pg_catalog.split_part(pg_catalog.current_setting('application_name'), '@', 1)
+		ORDER BY query_start LIMIT 1)
+	FROM (SELECT ` + StandbysSQL + `) setting (standbys), ` + pgsession.AsLoginRoleSQL + ` WHERE standbys <> ''`
 
-// Stalled returns a *Stall if a commit of the connection's role, such as a progress write, has
+// Stalled returns a *Stall if a relay's own commit, such as a progress write, has
 // waited for a synchronous standby beyond StallLimit.
 func Stalled(ctx context.Context, conn *pgx.Conn) (reason, err error) {
 	var standbys string
-	var pid int32
-	var seconds float64
-	err = conn.QueryRow(ctx, stalledSQL, pgsession.Mode(conn, stalledSQL)).Scan(&standbys, &pid, &seconds)
+	var oldest []float64 // its pid, and the seconds that it has waited
+	err = conn.QueryRow(ctx, stalledSQL, pgsession.Mode(conn, stalledSQL)).Scan(&standbys, &oldest)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return nil, fmt.Errorf("look for commits that wait for a standby: %w", err)
 	}
-	if waited := time.Duration(seconds * float64(time.Second)); waited >= StallLimit {
-		reason = &Stall{Commit: fmt.Sprintf("the commit of backend %d", pid), Waited: waited, Standbys: Standbys(standbys)}
+	if oldest == nil {
+		return nil, nil
+	}
+	if waited := time.Duration(oldest[1] * float64(time.Second)); waited >= StallLimit {
+		reason = &Stall{Commit: fmt.Sprintf("the commit of backend %d", int32(oldest[0])), Waited: waited, Standbys: Standbys(standbys)}
 	}
 	return reason, nil
 }
