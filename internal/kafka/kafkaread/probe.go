@@ -37,7 +37,9 @@ func (r *Reader) listBrokers(ctx context.Context) (source string, brokers []stri
 	defer cancel()
 	var first sync.Once
 	err = r.visitAll(ctx, r.cfg.Bootstrap, func(addr string, b *sarama.Broker) error {
-		resp, err := b.GetMetadata(sarama.NewMetadataRequest(protocol, []string{})) // nil would request all topics
+		req := sarama.NewMetadataRequest(protocol, nil)
+		req.Topics = []string{} // the constructor turns an empty list into nil, which requests all topics
+		resp, err := b.GetMetadata(req)
 		if err != nil {
 			return fmt.Errorf("request metadata from broker %s: %w", addr, err)
 		}
