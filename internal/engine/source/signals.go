@@ -47,9 +47,9 @@ func (s *Signals) key(signal Signal) int64 {
 
 // Raise shows the signal to the other relays for the duration, and returns after it.
 func (s *Signals) Raise(ctx context.Context, signal Signal, duration time.Duration) error {
-	// One message is one transaction, which the server completes without the client.
-	sql := fmt.Sprintf(`SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0;
-		SELECT pg_catalog.pg_advisory_xact_lock_shared(%d); SELECT pg_catalog.pg_sleep(%g)`, s.key(signal), duration.Seconds())
+	// The server completes one message without the client. PgDog accepts SET beside other statements only after BEGIN.
+	sql := fmt.Sprintf(`BEGIN; SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0;
+		SELECT pg_catalog.pg_advisory_xact_lock_shared(%d); SELECT pg_catalog.pg_sleep(%g); COMMIT`, s.key(signal), duration.Seconds())
 	return s.use(ctx, duration+signalTimeout, func(ctx context.Context) error {
 		if err := s.conn.PgConn().Exec(ctx, sql).Close(); err != nil {
 			return fmt.Errorf("send a %s: %w", signal, err)
