@@ -97,13 +97,14 @@ func (s *Session) create(ctx context.Context, name, options string) (at pglogrep
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	watched := make(chan struct{})
+	creating, created := context.WithCancel(ctx)
 	go func() {
 		defer close(watched)
-		s.reportBlockers(ctx)
+		s.reportBlockers(ctx, creating.Done())
 	}()
 	result, err := pglogrepl.ParseCreateReplicationSlot(s.link.Exec(ctx, "CREATE_REPLICATION_SLOT "+replication.Quote(name)+" LOGICAL pgoutput "+options))
 	timedOut := ctx.Err() != nil
-	cancel()
+	created()
 	<-watched
 	switch {
 	case err != nil && timedOut && s.Facts.Standby:
@@ -120,13 +121,13 @@ func (s *Session) create(ctx context.Context, name, options string) (at pglogrep
 }
 
 // reportBlockers names who keeps the slot from being made, every few seconds,
-// until ctx ends.
-func (s *Session) reportBlockers(ctx context.Context) {
+// until done is closed. Only ctx cancels a query, because that closes the connection, which a successful start still needs.
+func (s *Session) reportBlockers(ctx context.Context, done <-chan struct{}) {
 	ticker := time.NewTicker(2 * time.Second)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-ctx.Done():
+		case <-done:
 			return
 		case <-ticker.C:
 		}
@@ -135,7 +136,7 @@ func (s *Session) reportBlockers(ctx context.Context) {
 		var seconds float64
 		// What cannot be found out is not worth failing for: the creation itself
 		// tells its own error.
-		err := s.sql.QueryRow(context.WithoutCancel(ctx), `SELECT pid, coalesce(application_name, ''), coalesce(state, ''), coalesce(extract(epoch FROM clock_timestamp() - xact_start), 0)::float8
+		err := s.sql.QueryRow(ctx, `SELECT pid, coalesce(application_name, ''), coalesce(state, ''), coalesce(extract(epoch FROM clock_timestamp() - xact_start), 0)::float8
 			FROM pg_catalog.pg_stat_activity WHERE backend_xid IS NOT NULL ORDER BY xact_start LIMIT 1`).Scan(&pid, &application, &state, &seconds)
 		if err == nil {
 			s.report.WaitingForTransaction(pid, application, state, time.Duration(seconds*float64(time.Second)).Round(time.Second))

@@ -12,7 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Sample is what the server says at one moment while a relay runs, and what a start
@@ -59,7 +58,7 @@ const (
 // Watch takes a Sample every interval until ctx is done, after a failure sooner. It
 // connects again by itself.
 func Watch(ctx context.Context, cfg Config, interval time.Duration, tell func(Sample)) {
-	w := watch{cfg: &cfg}
+	w := watch{cfg: &cfg, conn: pgsession.Persistent{Dial: pgsession.Dialer(cfg.Dial).ForMonitoring}}
 	defer w.close()
 	for taken := 0; ; taken++ {
 		sample := w.take(ctx, interval)
@@ -81,34 +80,57 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, tell func(Sa
 
 // watch keeps its connection from one sample to the next.
 type watch struct {
-	cfg   *Config
-	conn  *pgx.Conn
+	cfg     *Config
+	pending chan Sample // nil unless a sample is being taken
+
+	// These belong to the goroutine that takes it.
+	conn  pgsession.Persistent
 	stall standbyStall
 }
 
+// close must follow the end of the context of take.
 func (w *watch) close() {
-	replication.CloseSQL(w.conn) //nolint:errcheck // nothing depends on it
-	w.conn = nil
+	if w.pending != nil {
+		<-w.pending
+	}
+	w.conn.Close()
 }
 
-// take samples once and drops the connection on an error.
+// take waits for a sample. After the timeout it reports a failure, but leaves the query running for the next call:
+// canceling it would close the connection, and a server that is slow may also be full.
 func (w *watch) take(ctx context.Context, timeout time.Duration) Sample {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	if w.pending == nil {
+		result := make(chan Sample, 1)
+		w.pending = result
+		go func() { result <- w.sample(ctx) }()
+	}
+	select {
+	case s := <-w.pending:
+		w.pending = nil
+		return s
+	case <-time.After(timeout):
+		return w.failed(fmt.Errorf("PostgreSQL has not responded within %s: %w", timeout, context.DeadlineExceeded))
+	}
+}
+
+func (w *watch) failed(err error) Sample {
+	return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, err)}
+}
+
+// sample drops the connection on an error.
+func (w *watch) sample(ctx context.Context) Sample {
 	s := Sample{At: time.Now()}
-	if w.conn == nil {
-		w.conn, s.Err = pgsession.Dialer(w.cfg.Dial).ForMonitoring(ctx)
-	}
-	if s.Err == nil {
-		s.Facts, s.Err = readFacts(ctx, w.conn, w.cfg, streamFacts...)
-	}
 	var stalled error
-	if s.Err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {
-		stalled, s.Err = visibility.Stalled(ctx, w.conn)
-	}
-	if s.Err != nil {
-		w.close()
-		return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, s.Err)}
+	err := w.conn.Do(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		s.Facts, err = readFacts(ctx, conn, w.cfg, streamFacts...)
+		if err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {
+			stalled, err = visibility.Stalled(ctx, conn)
+		}
+		return err
+	})
+	if err != nil {
+		w.conn.Close()
+		return w.failed(err)
 	}
 	s.Tables = newRows(Decide(w.cfg, s.Facts, &Memory{HadSlot: true}))
 	s.HeldBack = errors.Join(w.stall.observe(s.At, s.Facts.failover), s.Facts.replay.stalled(), stalled)

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -68,7 +69,7 @@ func (m *Manager) watchTables(ctx context.Context) {
 
 // trackStalledCommits reports when the poller's own commits start or stop waiting for a standby.
 func (m *Manager) trackStalledCommits(ctx context.Context, conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, sampleInterval)
+	ctx, cancel := context.WithTimeout(ctx, pgsession.DefaultTimeout) // its expiry closes the watcher's connection
 	defer cancel()
 	switch stall, err := visibility.Stalled(ctx, conn); {
 	case err != nil:
