@@ -17,6 +17,7 @@ type kind struct {
 	polls  bool // only where the table is polled
 	stops  bool // nothing flows meanwhile: a long one must turn the relay red
 	alone  bool // not combined with actions: it is slow, or handles the relays as if there were only one
+	busy   bool // the database is only slow or full; drawn with no other kind
 
 	synchronous bool // the writers' commits must wait for the WAL
 
@@ -42,7 +43,7 @@ func allKinds() []*kind {
 		}
 	}
 	return slices.Concat(linkKinds(), postgresKinds(), brokerKinds(), relayKinds(), handoverKinds(), catalogKinds(), historyKinds(),
-		synchronousKinds(), actions)
+		synchronousKinds(), busyKinds(), actions)
 }
 
 // where returns the kinds that meet a condition.

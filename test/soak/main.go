@@ -3,7 +3,8 @@
 //
 //	go run ./test/soak -rounds 300 -seed 1
 //
-// Half of the rounds crash processes and networks. The others run two relays and the pruner, and draw what administrators
+// A seed that is divisible by 11 draws a database that is only slow or full, which must cost a streaming relay neither its session nor a duplicate.
+// Half of the other rounds crash processes and networks. The rest run two relays and the pruner, and draw what administrators
 // and applications do to a database, including the loss of the slot. There, every committed event must reach Kafka, or no relay
 // is ready and the row is still in the table; the test then follows the printed advice, after which the event must arrive.
 // These rounds also draw the tables, their ids and the record format. In every round, each key must end on its newest event,

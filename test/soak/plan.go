@@ -55,6 +55,11 @@ func draw(seed uint64, kinds []*kind, mode string) plan {
 	p.drawLoad(r)
 	p.drawOptions(r)
 	kinds = p.drawSource(r, kinds, mode)
+	busy := where(kinds, func(k *kind) bool { return k.busy })
+	if kinds = where(kinds, func(k *kind) bool { return !k.busy }); len(busy) > 0 && (len(kinds) == 0 || drawsBusy(seed)) {
+		p.drawBusy(r, busy)
+		return p
+	}
 	p.length = time.Duration(1200+r.IntN(1200)) * time.Millisecond
 	if others := where(kinds, func(k *kind) bool { return !k.action }); len(others) == 0 || len(others) < len(kinds) && r.IntN(2) == 0 {
 		p.drawActions(r, kinds)

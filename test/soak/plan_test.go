@@ -55,6 +55,9 @@ func TestCISeeds(t *testing.T) {
 	t.Parallel()
 	var drawn, transactional []string
 	for _, seed := range ciSeeds {
+		if drawsBusy(seed) {
+			t.Errorf("seed %d draws a busy database, which takes too long for CI", seed)
+		}
 		for _, f := range draw(seed, allKinds(), "").faults {
 			if drawn = append(drawn, f.kind.name); seed%2 == 1 {
 				transactional = append(transactional, f.kind.name)

@@ -223,6 +223,7 @@ func (r *round) suffer(ctx context.Context) error {
 	cancel()
 	if err == nil {
 		r.awaitPruning(ctx)
+		defer r.watchSession(ctx)()
 		for _, f := range r.plan.faults {
 			faults.Go(func() { r.happen(ctx, f) })
 		}

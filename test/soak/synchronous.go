@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
@@ -13,10 +14,11 @@ import (
 )
 
 // synchronousKinds make commits wait for a standby server. Their events are then in the WAL, but must not be in Kafka.
+// The relay learns of the new setting through a query, and sends events if that is slow. So these kinds need a good link.
 func synchronousKinds() []*kind {
 	return []*kind{
-		{name: "synchronous-standby-absent", uses: database, weight: 4, late: true, synchronous: true, do: stallCommits},
-		{name: "synchronous-failover", alone: true, uses: append(append([]string{}, database...), catalog...),
+		{name: "synchronous-standby-absent", uses: slices.Concat(database, databaseLink), weight: 4, late: true, synchronous: true, do: stallCommits},
+		{name: "synchronous-failover", alone: true, uses: slices.Concat(database, catalog, databaseLink),
 			weight: 4, late: true, synchronous: true, do: failOverSynchronously},
 	}
 }
