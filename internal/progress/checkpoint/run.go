@@ -44,7 +44,7 @@ type runner struct {
 // It returns nil when ctx is done. Any error, which may be a *RecoveryStarted, must end the session.
 func (s *Session) Run(ctx context.Context, acked func() pglogrepl.LSN, observe func(Status)) error {
 	r := &runner{Session: s, acked: acked, recover: s.recoverUnstreamed}
-	err := r.loop(ctx, func() bool {
+	err := r.loop(pinnedsql.WithLongTimeout(ctx), func() bool {
 		observe(s.status)
 		return false
 	})

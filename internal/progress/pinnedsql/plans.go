@@ -52,7 +52,7 @@ func (p *plans) prepare(ctx context.Context, conn *pgx.Conn, statements []Statem
 		p.serial++
 		names[i] = "outbox_relay_" + strconv.Itoa(p.serial)
 		// Preparing locks the statement's tables.
-		err := pgsession.Tx{LockTimeout: tableLockTimeout}.Run(ctx, conn, func(ctx context.Context) error {
+		err := pgsession.Tx{Timeout: timeoutOf(ctx), LockTimeout: tableLockTimeout}.Run(ctx, conn, func(ctx context.Context) error {
 			_, err := p.conn.Prepare(ctx, names[i], s.SQL, nil)
 			return err
 		})

@@ -115,7 +115,7 @@ func Pinned(ctx context.Context, conn *pgx.Conn, do func(context.Context) error)
 func Within(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
 	ctx, cancel := Bound(ctx)
 	defer cancel()
-	return Classify(pgsession.Tx{Timeout: Timeout, LockTimeout: lockTimeout, Settings: settings}.Run(ctx, conn, do))
+	return Classify(pgsession.Tx{Timeout: timeoutOf(ctx), LockTimeout: lockTimeout, Settings: settings}.Run(ctx, conn, do))
 }
 
 // catalogSettings allow sequential scans. Without them, listing the tables scans an index once for each schema.
@@ -125,7 +125,7 @@ var catalogSettings = pgsession.Settings{"row_security": "off", "jit": "off"}
 func OnCatalog(ctx context.Context, conn *pgx.Conn, lockTimeout time.Duration, do func(context.Context) error) error {
 	ctx, cancel := Bound(ctx)
 	defer cancel()
-	tx := pgsession.Tx{ReadOnly: true, Timeout: Timeout, LockTimeout: lockTimeout, Settings: catalogSettings, GenericPlans: true}
+	tx := pgsession.Tx{ReadOnly: true, Timeout: timeoutOf(ctx), LockTimeout: lockTimeout, Settings: catalogSettings, GenericPlans: true}
 	return Classify(tx.Run(ctx, conn, do))
 }
 
@@ -138,11 +138,11 @@ func AwaitingCommit(ctx context.Context, conn *pgx.Conn, lockTimeout time.Durati
 	ctx, cancel := bound(ctx, commitTimeout)
 	defer cancel()
 	tx := pgsession.Tx{Timeout: commitTimeout, LockTimeout: lockTimeout, Settings: settings}
-	beginning := time.AfterFunc(Timeout, cancel)
+	beginning := time.AfterFunc(timeoutOf(ctx), cancel)
 	defer beginning.Stop()
 	return Classify(tx.Run(ctx, conn, func(ctx context.Context) error {
 		beginning.Stop()
-		ctx, cancel := context.WithTimeout(ctx, Timeout)
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ctx))
 		defer cancel()
 		return do(ctx)
 	}))
@@ -152,7 +152,9 @@ func Integer(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
 // Bound applies Timeout to a query. One that is in flight when ctx is done gets a second to finish,
 // because canceling it would close the connection over which the progress must still be stored.
-func Bound(ctx context.Context) (context.Context, context.CancelFunc) { return bound(ctx, Timeout) }
+func Bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	return bound(ctx, timeoutOf(ctx))
+}
 
 func bound(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
