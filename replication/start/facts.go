@@ -86,7 +86,7 @@ const readTimeout = 30 * time.Second
 
 // Read asks the server for everything in one transaction.
 func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
-	return readFacts(ctx, conn, cfg, append([]factReader{(*Facts).readOrder}, streamFacts...)...)
+	return readFacts(ctx, conn, cfg, readTimeout, append([]factReader{(*Facts).readOrder}, streamFacts...)...)
 }
 
 type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
@@ -95,10 +95,10 @@ type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
 var streamFacts = []factReader{(*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots}
 
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
-func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, more ...factReader) (*Facts, error) {
+func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, timeout time.Duration, more ...factReader) (*Facts, error) {
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
 	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables, (*Facts).readShards}
-	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Timeout: readTimeout,
+	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Timeout: timeout,
 		Settings: pgsession.Settings{"row_security": "off", "jit": "off"}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		for _, read := range append(catalog, more...) {

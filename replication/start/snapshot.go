@@ -52,7 +52,7 @@ func Again(ctx context.Context, cfg Config) (*Snapshot, error) {
 }
 
 func (s *Snapshot) again(ctx context.Context, cfg *Config) error {
-	f, err := readFacts(ctx, s.conn, cfg)
+	f, err := readFacts(ctx, s.conn, cfg, readTimeout)
 	if err != nil {
 		return err
 	}

@@ -122,7 +122,7 @@ func (w *watch) sample(ctx context.Context) Sample {
 	s := Sample{At: time.Now()}
 	var stalled error
 	err := w.conn.Do(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
-		s.Facts, err = readFacts(ctx, conn, w.cfg, streamFacts...)
+		s.Facts, err = readFacts(ctx, conn, w.cfg, pgsession.NoTimeout, streamFacts...)
 		if err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {
 			stalled, err = visibility.Stalled(ctx, conn)
 		}
