@@ -1,11 +1,9 @@
 package faultproxy
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"net"
-	"sync/atomic"
 	"time"
 )
 
@@ -35,8 +33,6 @@ type lane struct {
 	from, to *net.TCPConn
 	queue    chan chunk
 	free     chan []byte // buffers of chunks that were written
-
-	replication atomic.Bool // it carries the requests of a PostgreSQL replication connection
 
 	passed int64       // bytes, counted by the writer
 	seen   *truncation // the last one the writer met
@@ -73,9 +69,7 @@ func (n *lane) read() {
 	for first := true; ; first = false {
 		buf := n.buffer()
 		count, err := n.from.Read(buf)
-		if first {
-			n.replication.Store(bytes.Contains(buf[:count], []byte("\x00replication\x00"))) // a startup parameter
-		}
+		n.link.session.observe(n.way, buf[:count], first)
 		if count > 0 {
 			n.put(chunk{bytes: buf[:count], at: time.Now()})
 		}
@@ -208,7 +202,7 @@ func (n *lane) look() (Faults, <-chan struct{}) {
 	p := n.link.proxy
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.sql != (Faults{}) && n.way == ToServer && !n.replication.Load() {
+	if n.way == ToServer && n.link.session.suffers(p.sql) {
 		return p.sql, p.changed
 	}
 	return p.faults[n.way], p.changed

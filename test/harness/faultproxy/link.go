@@ -20,6 +20,7 @@ type link struct {
 	once sync.Once
 	done chan struct{} // closed when nothing may pass any more
 
+	session   session
 	forgotten atomic.Bool // the server's side is gone, and the client must not notice
 }
 

@@ -106,8 +106,8 @@ func (p *Proxy) SetBoth(f Faults) {
 	p.Set(ToClient, f)
 }
 
-// SetSQL replaces the faults of requests to PostgreSQL, except on replication connections. A Stall is then a
-// pooler without a free backend, and a Delay is a slow server. The connections must not use TLS.
+// SetSQL replaces the faults of requests to PostgreSQL, except on replication connections. A Delay is then a slow
+// server. A Stall is a pooler without a free backend, so it spares open transactions. The connections must not use TLS.
 func (p *Proxy) SetSQL(f Faults) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
