@@ -27,6 +27,7 @@ const (
 	sustainedRate section = "sustained"
 	databaseCost  section = "database-cost"
 	tenants       section = "tenants"
+	largeOutboxes section = "large-outbox"
 )
 
 // columns are the metrics of each section's table, the main one first.
@@ -43,6 +44,7 @@ var columns = map[section][]metric{
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
 	databaseCost:  {serverLoad, statements, walRate, median, share, memory},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
+	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
 }
 
 func sectionList() string {
@@ -182,5 +184,8 @@ func catalog() []comparison {
 		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
 		verified(normal, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
 		verified(long, "verify, large table, 30 B rows", shape{rows: 10_000_000, perTxn: 1000, payload: 30, stride: 1}),
+
+		largeComparison("large outbox", largestOutbox/10),
+		largeComparison("large outbox, ten times the rows", largestOutbox),
 	}
 }

@@ -191,7 +191,7 @@ func TestEverySection(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	o, err := parse([]string{
 		"-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
-		"-shapes", "^1 row per transaction$|beside|gaps|options|distant broker|database, polling|^500|slot lost|verify|long backlog|one table at|1% active",
+		"-shapes", "^1 row per transaction$|beside|gaps|options|distant broker|database, polling|^500|slot lost|verify|long backlog|one table at|1% active|ten times the rows",
 	}, &stderr)
 	if err != nil {
 		t.Fatal(err)

@@ -76,6 +76,9 @@ func (r report) Table(s section) (string, error) {
 	compared := slices.ContainsFunc(boards, func(b *board) bool { return len(b.Names) > 1 })
 	main := metrics[0]
 	head := []string{"Workload", "Program", "Runs", formats[main].heading}
+	if s == largeOutboxes { // its lines are different jobs, whose ratio would mean nothing
+		head[1], compared = "Operation", false
+	}
 	if compared {
 		head = append(head, "Relative")
 	}

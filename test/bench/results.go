@@ -37,6 +37,10 @@ const (
 
 	verifySpeed  metric = "verified_rows_per_s"
 	verifyMemory metric = "verify_peak_mb"
+
+	buffers    metric = "outbox_buffers"
+	kafkaBytes metric = "kafka_sent_mb"
+	pause      metric = "longest_wait_ms"
 )
 
 // format says how a metric is shown.
@@ -71,6 +75,9 @@ var formats = map[metric]format{
 	streamsAgain: {heading: "Streaming again, s", print: significant},
 	verifySpeed:  {heading: "Verified rows/s", print: rounded},
 	verifyMemory: {heading: "Peak memory of -verify, MB", print: significant, peak: true},
+	buffers:      {heading: "Buffers read", print: thousands},
+	kafkaBytes:   {heading: "Read from Kafka, MB", print: significant},
+	pause:        {heading: "Longest wait, ms", print: significant},
 }
 
 // result is what one run of a contender has shown.
@@ -78,7 +85,7 @@ type result map[metric]float64
 
 // String is the progress line of a run.
 func (r result) String() string {
-	for _, m := range []metric{resumed, verifySpeed, serverLoad, median, speed} {
+	for _, m := range []metric{resumed, verifySpeed, serverLoad, median, speed, buffers} {
 		if value, ok := r[m]; ok {
 			return formats[m].print(value) + " (" + formats[m].heading + ")"
 		}
