@@ -1,6 +1,6 @@
 # helm install shop deploy/helm/outbox-relay -f my-values.yaml
 #
-# The options are those of outbox-relay -help and outbox-pruner -help, by their own names. No password belongs here;
+# The options are those that -help all of either program lists, by their own names. No password belongs here;
 # relay.txt holds the relay's, and admin.txt an administrator's connection string for the setup:
 #
 #   kubectl create secret generic outbox-relay --from-file=database-password=relay.txt
