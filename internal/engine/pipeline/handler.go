@@ -122,15 +122,17 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 	if err != nil {
 		return err
 	}
+	// An unlisted table may be a partition whose row was polled through its outbox. Such a row must not pause the stream.
+	if before == nil && h.feed.Delivered != nil && !t.ignored {
+		if delivered, err := h.feed.Delivered(t.whole, values, h.transaction.CommitLSN); delivered || err != nil {
+			return err
+		}
+	}
 	if t.plan == nil {
 		return h.handleUnlistedRow(t)
 	}
 	if before != nil {
 		values = t.fillUnchanged(t.whole, before, values, h.cfg.Unavailable)
-	} else if h.feed.Delivered != nil {
-		if delivered, err := h.feed.Delivered(t.whole, values, h.transaction.CommitLSN); delivered || err != nil {
-			return err
-		}
 	}
 	position := h.position(t, before, values)
 	values = t.project(values, &t.newRow)

@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -70,6 +71,10 @@ func (n *newTables) examine(ctx context.Context, conn *pgx.Conn, s *Settings, ta
 	if err != nil {
 		return err
 	}
+	found, err := eligibility.Outboxes(ctx, conn, s.recovering(true).Polling)
+	if err != nil {
+		return err
+	}
 	var problems []error
 	for _, t := range tables {
 		tracked := slices.ContainsFunc(rows, func(r progress.Listing) bool { return r.OID == t.OID })
@@ -77,10 +82,26 @@ func (n *newTables) examine(ctx context.Context, conn *pgx.Conn, s *Settings, ta
 			n.settled[t.OID] = true
 			continue
 		}
-		problems = append(problems, &repair.Setup{
-			Err: fmt.Errorf("%s has no progress row, so slot recovery cannot send the events that were written while it was unpublished", &t),
-		})
+		problems = append(problems, untrackedProblem(&t, found.ProblemsOf[t.OID]))
 	}
 	n.problem = errors.Join(problems...)
 	return nil
+}
+
+// untrackedProblem returns everything that an operator must do for a new table: first the repairs that
+// -setup does not make, and then -setup with the options that the table needs.
+func untrackedProblem(t *start.Table, defects []error) error {
+	setup := &repair.Setup{
+		Err: fmt.Errorf("%s has no progress row, so slot recovery cannot send the events that were written while it was unpublished", t),
+	}
+	var others []error
+	for _, defect := range defects {
+		switch advice := repair.Explain(defect); {
+		case advice.Setup != nil:
+			setup.Position, setup.Recover = advice.Setup.Position, advice.Setup.Recover
+		case advice.Step == repair.NotBySetup:
+			others = append(others, defect)
+		}
+	}
+	return errors.Join(append(others, setup)...)
 }

@@ -1,10 +1,14 @@
 package checkpoint
 
 import (
-	"fmt"
+	"context"
+	"maps"
+	"slices"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -15,6 +19,9 @@ type filter struct {
 	column string
 	rows   map[uint32]*progress.Row // as the session found them
 	until  pglogrepl.LSN            // no later commit was polled
+	// outboxOf maps each partition to its outbox. Polling reads a partition's rows through the outbox, but the slot
+	// has them under the partition's OID if they were written without publish_via_partition_root.
+	outboxOf map[uint32]uint32
 
 	rel *schema.Relation // of the last row
 	at  int              // index of the position column in rel, or -1
@@ -27,24 +34,39 @@ func (f *filter) load(rows []progress.Row) {
 	}
 }
 
-// position returns a row's position. It has none if it predates the column, if the publication
-// omits the column, or if its table is not set up.
-func (f *filter) position(rel *schema.Relation, values []schema.Datum) (position int64, numbered bool, err error) {
+// loadPartitions looks up the partitions of the tables that have a progress row.
+func (f *filter) loadPartitions(ctx context.Context, conn *pgx.Conn) error {
+	outboxes, err := dbstate.Resolve(ctx, conn, slices.Collect(maps.Keys(f.rows)))
+	f.outboxOf = make(map[uint32]uint32)
+	for outbox, members := range outboxes {
+		for _, member := range members {
+			f.outboxOf[member.OID] = outbox
+		}
+	}
+	return err
+}
+
+// position returns a row's position. It has none if it predates the column, if the publication omits
+// the column, or if the column is no longer an integer. Such a row is always sent.
+func (f *filter) position(rel *schema.Relation, values []schema.Datum) (position int64, numbered bool) {
 	if f.rel != rel {
 		f.rel, f.at = rel, rel.Index(f.column)
 	}
 	if f.at < 0 {
-		return 0, false, nil
+		return 0, false
 	}
-	position, err = cursor.Parse(values[f.at])
-	if err != nil && f.rows[rel.OID] != nil {
-		return 0, false, fmt.Errorf("column %s of %s: %w", f.column, rel, err)
+	position, err := cursor.Parse(values[f.at])
+	if err != nil {
+		return 0, false
 	}
-	return position, err == nil, nil
+	return position, true
 }
 
 func (f *filter) polled(table uint32, position int64, commit pglogrepl.LSN) bool {
 	row := f.rows[table]
+	if row == nil {
+		row = f.rows[f.outboxOf[table]]
+	}
 	if row == nil || commit >= row.FilterUntil || position < 1 { // later, positions may have been reused
 		return false
 	}

@@ -142,6 +142,11 @@ func (s *Session) begin(ctx context.Context) error {
 	rows, err := s.load(ctx)
 	if err == nil {
 		s.filter.load(rows)
+		if !s.Past(s.stream.Start.Confirmed) {
+			if err := s.onCatalog(ctx, func(ctx context.Context) error { return s.filter.loadPartitions(ctx, s.link.conn) }); err != nil {
+				return err
+			}
+		}
 		s.gate.rows = slices.Clone(rows)
 		s.ledger.replayUntil = max(s.stream.Remembered, storedUntil(rows))
 		err = s.claim(ctx, rows)
@@ -182,10 +187,7 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 	if !s.tracksRows() && s.Past(commit) {
 		return false, nil
 	}
-	position, numbered, err := s.filter.position(rel, values)
-	if err != nil {
-		return false, err
-	}
+	position, numbered := s.filter.position(rel, values)
 	if numbered && s.filter.polled(rel.OID, position, commit) {
 		return true, nil
 	}

@@ -5,6 +5,7 @@ package eligibility
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -17,6 +18,8 @@ type Result struct {
 	// Problems explains the tables that are not ready, and the progress rows of tables that the
 	// options no longer select. It is nil if there are none.
 	Problems error
+	// ProblemsOf has the part of Problems that concerns each table, by its OID.
+	ProblemsOf map[uint32][]error
 	// Dropped explains the progress rows of tables that no longer exist. They keep nothing from working.
 	Dropped error
 }
@@ -46,7 +49,7 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 		}
 	}
 
-	survey = new(Result)
+	survey = &Result{ProblemsOf: make(map[uint32][]error)}
 	problems := []error{denied}
 	for _, t := range tables {
 		var wrong []error
@@ -57,7 +60,8 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 		if denied == nil && errors.Join(wrong...) == nil {
 			survey.Ready = append(survey.Ready, t)
 		}
-		problems = append(problems, wrong...)
+		survey.ProblemsOf[t.OID] = slices.DeleteFunc(wrong, func(err error) bool { return err == nil })
+		problems = append(problems, survey.ProblemsOf[t.OID]...)
 	}
 	for _, orphan := range stored.orphans {
 		problems = append(problems, orphanedRow(ctx, conn, c, orphan))
