@@ -20,7 +20,7 @@ const module = "github.com/outbox-relay/outbox-relay"
 var layers = [][]string{
 	{"cmd"},
 	{".", "outboxtest", "internal/command"},
-	{"internal/service"},
+	{"internal/service", "internal/setup"},
 	{"internal/settings"},
 	{"internal/config/debezium", "internal/pruner/prunerconfig"},
 	{"internal/setup/provision"},

@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
+	"github.com/outbox-relay/outbox-relay/internal/setup"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 )
 
@@ -28,7 +29,7 @@ func Setup(ctx context.Context, config Config, adminURL string) error {
 	if err != nil {
 		return classify(daemon.Configuration(err))
 	}
-	_, err = parsed.SetUp(ctx, setupLog{config.host().Log})
+	_, err = setup.Run(ctx, parsed, setupLog{config.host().Log})
 	return classify(err)
 }
 

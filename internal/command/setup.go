@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
+	"github.com/outbox-relay/outbox-relay/internal/setup"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 )
 
@@ -24,7 +25,7 @@ func lacksOnlyBrokers(err error) bool {
 
 // runSetup is -setup.
 func runSetup(ctx context.Context, s *settings.Settings, p daemon.Process) error {
-	changed, err := s.SetUp(ctx, setupOutput{p.Stdout})
+	changed, err := setup.Run(ctx, s, setupOutput{p.Stdout})
 	if err != nil {
 		return err
 	}

@@ -136,16 +136,17 @@ func (s *Settings) Migration() (string, error) {
 
 // Logins returns the roles of the relay and the pruner, with their passwords.
 func (s *Settings) Logins() (relay, pruner provision.Role, err error) {
-	if relay, err = login(&s.Database); err != nil {
+	if relay, err = Login(&s.Database); err != nil {
 		return relay, pruner, err
 	}
-	if pruner, err = login(s.prunerDatabase()); err != nil {
+	if pruner, err = Login(s.prunerDatabase()); err != nil {
 		err = fmt.Errorf("the pruner's options: %w", err)
 	}
 	return relay, pruner, err
 }
 
-func login(database *postgres.Database) (provision.Role, error) {
+// Login returns the role that a connection logs in as.
+func Login(database *postgres.Database) (provision.Role, error) {
 	config, err := database.Connect()
 	if err != nil {
 		return provision.Role{}, err

@@ -130,7 +130,8 @@ func (s *Settings) Polls() *polling.Config {
 	database := s.Connection()
 	config := s.Polling
 	config.Dial, config.Name, config.Tables = database.Dial, database.Slot, &s.Relay.Replication.Tables
-	config.Before, config.Selection = database.Snapshot == start.Initial || database.Snapshot == start.WhenNeeded, database.Selection
+	// This holds in replication mode too: a relay that starts by polling creates its slot without a snapshot.
+	config.Before, config.Selection = database.Snapshot != start.NoData, database.Selection
 	config.Recover = s.Relay.Recover
 	config.EventColumns = []string{s.Router.EventID, s.Router.EventKey, s.Router.EventPayload}
 	config.Owner = database.ApplicationName + " " + outbox.NewID()

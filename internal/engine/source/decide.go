@@ -34,6 +34,11 @@ type State struct {
 // Current returns the mode in which the outbox is relayed now.
 func (s State) Current() polling.Mode { return cmp.Or(s.Recorded, s.Requested) }
 
+// involvesPolling reports whether the relay polls now, or is asked to.
+func (s State) involvesPolling() bool {
+	return s.Current() == polling.Polls || s.Requested == polling.Polls
+}
+
 // Action is what the next session does.
 type Action string
 
@@ -43,6 +48,7 @@ const (
 	Stream              Action = "stream"
 	StreamAfterPolling  Action = "stream, and filter out the events that were polled"
 	StreamAndCheckpoint Action = "stream, and keep a recovery checkpoint"
+	StreamUntracked     Action = "stream, although the progress table is unusable" // only Assess chooses it
 	SwitchToPolling     Action = "stream until polling can take over"
 	Poll                Action = "poll"
 	SwitchToReplication Action = "poll until a slot can take over"

@@ -2,15 +2,12 @@ package source
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -51,6 +48,7 @@ type Manager struct {
 	effective Settings            // cfg.Settings, with recovery as the last inspection found it
 	previous  *checkpoint.Session // of the last stream
 	warnedOff bool
+	opened    bool // a Source was opened, so startup is over
 
 	stopWatching func()    // nil before the first Open
 	newTables    newTables // belongs to the running watcher
@@ -78,72 +76,74 @@ const standbyDelay = 500 * time.Millisecond
 
 // Open returns the next Source. It blocks while another relay is the leader.
 func (m *Manager) Open(ctx context.Context) (Source, error) {
-	state, err := m.cfg.Inspect(ctx)
-	if err != nil && m.cfg.Mode != polling.Polls && m.stopWatching == nil {
-		m.watch(ctx, m.cfg.Mode) // the slot retains WAL even if the progress table is unreadable
-	}
-	if errors.Is(err, progress.ErrUnreadable) && m.cfg.Mode == polling.Streams && state.Slot == SlotUsable {
-		return m.openUntracked(ctx, err)
-	}
-	for repeated := false; err == nil; {
-		m.watch(ctx, state.Current())
-		src, openErr := m.perform(ctx, state)
+	for repeated := false; ; {
+		facts := m.readFacts(ctx)
+		m.follow(ctx, facts)
+		src, openErr := m.perform(ctx, facts.State, Assess(m.cfg.Settings, facts))
 		if openErr == nil {
+			m.opened = true
 			return src, nil
+		}
+		if !facts.modeKnown() {
+			return nil, openErr
 		}
 		// This step or another relay may have changed the state. The error counts only if the
 		// same action is still due. Another relay can even complete a whole recovery unseen,
 		// so with slot.recover a lost slot must be reported twice.
-		failed := Decide(state)
-		state, err = m.cfg.Inspect(ctx)
-		if err != nil || Decide(state) == failed {
+		if state, err := m.cfg.Inspect(ctx); err != nil || Decide(state) == Decide(facts.State) {
 			if repeated || !m.effective.Recover || replication.ClassOf(openErr) != replication.Human {
 				return nil, openErr
 			}
 			repeated = true
 		} else if m.report.isStandby() {
-			err = backoff.Sleep(ctx, standbyDelay)
+			if err := backoff.Sleep(ctx, standbyDelay); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return nil, err
 }
 
-func (m *Manager) perform(ctx context.Context, state State) (Source, error) {
-	m.resolveRecovery(state)
-	if state.Current() == state.Requested {
+func (m *Manager) readFacts(ctx context.Context) *Facts {
+	purpose := ForStartup
+	if m.opened {
+		purpose = ForReconnect
+	}
+	facts := m.cfg.Read(ctx, purpose)
+	facts.Memory, facts.HadProgress = m.memory, m.previous != nil
+	return facts
+}
+
+// follow adapts the monitoring and slot recovery to the mode that is in effect.
+func (m *Manager) follow(ctx context.Context, facts *Facts) {
+	if !facts.modeKnown() {
+		if m.cfg.Mode != polling.Polls && m.stopWatching == nil {
+			m.watch(ctx, m.cfg.Mode) // the slot retains WAL even if the progress table is unreadable
+		}
+		return
+	}
+	m.watch(ctx, facts.State.Current())
+	m.resolveRecovery(facts.State)
+	if facts.State.Current() == facts.State.Requested {
 		m.report.recoveryEnded()
 	}
-	switch action := Decide(state); action {
+}
+
+// perform carries out a verdict. Each source checks its facts again once it holds the slot or lease.
+func (m *Manager) perform(ctx context.Context, state State, verdict Verdict) (Source, error) {
+	if err := verdict.Blocker(); err != nil {
+		if verdict.Action == RequireSetup && verdict.Problems[0].Subject == AboutFailover {
+			return nil, fmt.Errorf("slot.recover: %w", err) // that option is why the setup is needed
+		}
+		return nil, err
+	}
+	switch verdict.Action {
 	case Recover:
 		return m.recoverSlot(ctx, state)
-	case Poll, SwitchToReplication:
-		return m.openPoller(ctx, action, state.Unstarted)
-	case CheckFirstStart:
-		if err := m.checkFirstStart(ctx); err != nil {
-			return nil, err
-		}
-		return m.openPoller(ctx, action, state.Unstarted)
-	case RequireSetup:
-		if m.previous != nil {
-			return m.openUntracked(ctx, fmt.Errorf("progress table %s no longer has a row for %q; %s",
-				m.cfg.Polling.Progress, m.cfg.Polling.Name, repair.RunSetupWithSameOptions()))
-		}
-		if err := polling.CheckRecovery(ctx, *m.effective.Polling); replication.ClassOf(err) == replication.Configuration {
-			return nil, fmt.Errorf("slot.recover: %w", err) // it says what the setup needs, as -check does
-		}
-		return nil, replication.Configuration.Problem("polling_setup", "slot.recover: %w",
-			&repair.Setup{Err: fmt.Errorf("progress table %s has no row for %q", m.cfg.Polling.Progress, m.cfg.Polling.Name)})
+	case Poll, SwitchToReplication, CheckFirstStart:
+		return m.openPoller(ctx, verdict.Action, state.Unstarted)
+	case StreamUntracked:
+		return m.openUntracked(ctx, verdict.About(AboutProgress))
 	default:
 		return m.openSlot(ctx, state)
 	}
-}
-
-// checkFirstStart applies the rule for a missing slot as if there were no progress row.
-// It must come before polling, which would make the row look trustworthy.
-func (m *Manager) checkFirstStart(ctx context.Context) error {
-	facts, err := start.Look(ctx, m.effective.Replication)
-	if err != nil {
-		return err
-	}
-	return start.Decide(&m.effective.Replication, facts, &m.memory).Err
 }

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -17,12 +16,7 @@ import (
 
 // openPoller blocks until this relay holds the lease.
 func (m *Manager) openPoller(ctx context.Context, action Action, firstStart bool) (Source, error) {
-	config := *m.effective.Polling
-	if action != Poll {
-		// The switch creates its slot without a snapshot, so polling must take it.
-		config.Before = cmp.Or(m.cfg.Replication.Snapshot, start.NoData) != start.NoData
-	}
-	polled, err := polling.Open(ctx, config, leaseReporter{m.report})
+	polled, err := polling.Open(ctx, *m.effective.Polling, leaseReporter{m.report})
 	if err != nil {
 		return nil, err
 	}

@@ -37,32 +37,34 @@ func (s *Settings) withConnection(ctx context.Context, query func(context.Contex
 }
 
 // Inspect reads the current State. It changes nothing.
-func (s *Settings) Inspect(ctx context.Context) (state State, err error) {
-	state = State{Requested: s.Mode, Recover: s.Recover}
-	err = s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		stored, err := progress.StoreOf(s.Polling).Summarize(ctx, conn)
-		if errors.Is(err, progress.ErrUnreadable) {
-			slot, slotErr := querySlot(ctx, conn, s.Replication.Slot)
-			state.Slot = slot.state
-			return cmp.Or(slotErr, err)
-		}
-		state.Recorded, state.Fresh, state.RecoverySetUp, state.SlotRecorded = stored.Mode, stored.Fresh, stored.RecoverySetUp, stored.SlotRecorded
-		state.Unstarted = stored.Unstarted
-		if err != nil || state.Recorded == polling.NoMode {
-			return err
-		}
-		var standby bool
-		if err := conn.QueryRow(ctx, `SELECT pg_is_in_recovery()`).Scan(&standby); err != nil {
-			return fmt.Errorf("check whether the server is a standby: %w", err)
-		}
-		if standby && s.Recover {
-			return replication.Configuration.Problem("standby", "slot.recover: cannot write a checkpoint on a standby server; connect to the primary, or remove the option")
-		}
-		state.Recover = s.Recover || s.RecoverIfSetUp && stored.RecoverySetUp && !standby
-		slot, err := querySlot(ctx, conn, s.Replication.Slot)
+func (s *Settings) Inspect(ctx context.Context) (State, error) {
+	return pgsession.Query(ctx, s.Polling.Dial, queryTimeout, s.inspect)
+}
+
+// inspect returns as much of the State as it has read, even with an error.
+func (s *Settings) inspect(ctx context.Context, conn *pgx.Conn) (State, error) {
+	state := State{Requested: s.Mode, Recover: s.Recover}
+	stored, err := progress.StoreOf(s.Polling).Summarize(ctx, conn)
+	if errors.Is(err, progress.ErrUnreadable) {
+		slot, slotErr := querySlot(ctx, conn, s.Replication.Slot)
 		state.Slot = slot.state
-		return err
-	})
+		return state, cmp.Or(slotErr, err)
+	}
+	state.Recorded, state.Fresh, state.RecoverySetUp, state.SlotRecorded = stored.Mode, stored.Fresh, stored.RecoverySetUp, stored.SlotRecorded
+	state.Unstarted = stored.Unstarted
+	if err != nil || state.Recorded == polling.NoMode {
+		return state, err
+	}
+	var standby bool
+	if err := conn.QueryRow(ctx, `SELECT pg_is_in_recovery()`).Scan(&standby); err != nil {
+		return state, fmt.Errorf("check whether the server is a standby: %w", err)
+	}
+	if standby && s.Recover {
+		return state, replication.Configuration.Problem("standby", "slot.recover: cannot write a checkpoint on a standby server; connect to the primary, or remove the option")
+	}
+	state.Recover = s.Recover || (s.RecoverIfSetUp && stored.RecoverySetUp && !standby)
+	slot, err := querySlot(ctx, conn, s.Replication.Slot)
+	state.Slot = slot.state
 	return state, err
 }
 

@@ -2,19 +2,16 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // A recovery is a switch to polling and back. It starts with one UPDATE of the progress rows,
@@ -51,74 +48,6 @@ func Recover(ctx context.Context, shared progress.Config) (cause progress.Recove
 		return nil
 	})
 	return cause, err
-}
-
-// ErrNoCheckpoint is returned by CheckRecovery until a relay has run with Config.Recover.
-var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with " +
-	repair.Setting("slot.recover", "true"))
-
-// CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
-// speaks against recovering a later loss. The error has the reason SlotLost if the next start
-// would exit despite a usable slot. It changes nothing.
-func CheckRecovery(ctx context.Context, shared progress.Config) error {
-	cfg := config{shared}
-	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
-		slot, unusable, err := cfg.readSlot(ctx, conn)
-		if err == nil && unusable == "" && !slot.Active {
-			err = cfg.predictRefusal(ctx, conn, rows, slot)
-		}
-		if err != nil {
-			return err
-		}
-		for _, row := range rows {
-			switch {
-			case row.Mode == string(progress.Polls) && !row.Fresh:
-				continue
-			case !row.HasCheckpoint():
-				return ErrNoCheckpoint
-			case row.Doubt != "" && unusable == "":
-				return cfg.store().DoubtError(row.Doubt)
-			}
-			var found progress.Obstacle
-			err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) (err error) {
-				found, err = cfg.store().FindObstacle(ctx, conn, &row)
-				return err
-			})
-			if err != nil && !pgsession.IsLockTimeout(err) {
-				return err
-			}
-			if found.Blocks() && unusable != "" {
-				return cfg.store().Unrecoverable(&row, unusable, found)
-			}
-			if found.Reason != "" && unusable == "" {
-				return errors.New(found.Reason)
-			}
-		}
-		return nil
-	})
-}
-
-// predictRefusal returns the error of a relay that would acquire an idle slot now, distrust it, and be unable to recover.
-func (c *config) predictRefusal(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot) error {
-	record, err := c.store().LoadSlotRecord(ctx, conn)
-	if err != nil {
-		return err
-	}
-	var cause progress.RecoveryCause
-	err = pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
-		cause, err = c.suspect(ctx, conn, rows, slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
-		return err
-	})
-	if err != nil || cause == "" {
-		return err
-	}
-	for _, row := range rows {
-		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
-		if err != nil && !pgsession.IsLockTimeout(err) {
-			return err
-		}
-	}
-	return nil
 }
 
 // withCheckpoints connects, checks the setup and calls do with the progress rows. Unless it is
@@ -199,7 +128,7 @@ func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause 
 
 // switchToPolling switches all rows or none. It does nothing unless one is streamed and has a checkpoint.
 func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause) (switched bool, err error) {
-	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
+	rows = streamedOnly(rows)
 	if !anyCheckpoint(rows) {
 		return false, nil
 	}
@@ -215,6 +144,10 @@ func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 		return cause == progress.RowsNotStreamed || row.State.Publications != "" && row.State.Publications != published[row.OID]
 	})
 	return err == nil, err
+}
+
+func streamedOnly(rows []progress.Row) []progress.Row {
+	return slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
 }
 
 func anyCheckpoint(rows []progress.Row) bool {

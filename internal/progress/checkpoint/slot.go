@@ -12,7 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -60,13 +59,9 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	if pglogrepl.LSN(slot.ConfirmedFlushLSN) <= s.stream.Remembered { // this process confirmed it
 		slot.ConfirmedFlushLSN = 0
 	}
-	tracked, moved := s.trackable(rows), record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN))
-	if moved && len(tracked) < len(rows) { // no comparison would find the rows of the other tables
-		return s.startRecovery(ctx, rows, progress.SlotRecreated)
-	}
 	var cause progress.RecoveryCause
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		cause, err = s.cfg.suspect(ctx, s.link.conn, tracked, &slot, moved)
+		cause, err = s.cfg.distrust(ctx, s.link.conn, rows, s.trackable(rows), &slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
 		return err
 	})
 	if err != nil || cause == "" {
@@ -75,38 +70,16 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	return s.startRecovery(ctx, rows, cause)
 }
 
-// WouldRecover reports whether the next start would begin a recovery, because an idle slot is beyond its stored limit
-// and a table with a progress row cannot be tracked.
-func WouldRecover(ctx context.Context, shared progress.Config) (bool, error) {
-	cfg := config{shared}
-	return pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
-		slot, unusable, err := cfg.readSlot(ctx, conn)
-		if err != nil || unusable != "" || slot.Active {
-			return false, err
-		}
-		if err := cfg.store().CheckWritable(ctx, conn); err != nil {
-			return false, err
-		}
-		record, err := cfg.store().LoadSlotRecord(ctx, conn)
-		if err != nil || !record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)) {
-			return false, err
-		}
-		found, err := eligibility.Outboxes(ctx, conn, &cfg.Config)
-		if err != nil {
-			return false, err
-		}
-		rows, err := cfg.loadLive(ctx, conn)
-		return len(found.Ready) < len(rows), err // each ready table has a row
-	})
-}
-
 func (s *Session) trackable(rows []progress.Row) []progress.Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r progress.Row) bool { return s.ready[r.OID] == nil })
 }
 
-// suspect returns why the slot may lack rows that follow the checkpoint. moved says that it is
-// beyond the stored limit. It must run in a transaction.
-func (c *config) suspect(ctx context.Context, conn *pgx.Conn, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
+// distrust returns why the slot may lack rows that follow the checkpoint. rows are those of all that can be tracked, and
+// moved says that the slot is beyond the stored limit. It must run in a transaction.
+func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
+	if moved && len(rows) < len(all) { // no comparison would find the rows of the other tables
+		return progress.SlotRecreated, nil
+	}
 	described, err := cursor.DescribeAll(ctx, conn, c.Position, progress.OIDs(rows))
 	if err != nil {
 		return "", err

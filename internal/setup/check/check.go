@@ -51,17 +51,7 @@ func Run(ctx context.Context, c Config) Report {
 	both.Wait()
 	cluster.schemas(ctx, database.records)
 	// A start stops at the database's first error, and before it asks the brokers.
-	return Report{ExitCode: cmp.Or(first(database.found), gravest(cluster.found)), Checks: slices.Concat(database.found, cluster.found)}
-}
-
-// Database is the part of Run that needs neither Kafka nor the schema registry.
-func Database(ctx context.Context, c Config) Report {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	c.Replication.Routable = c.Routable
-	n := notes{Config: &c, side: "postgresql."}
-	n.database(ctx)
-	return Report{ExitCode: first(n.found), Checks: n.found}
+	return Report{ExitCode: cmp.Or(relay.ExitCode(database.verdict.Failure()), gravest(cluster.found)), Checks: slices.Concat(database.found, cluster.found)}
 }
 
 func (n *notes) database(ctx context.Context) {
@@ -70,15 +60,6 @@ func (n *notes) database(ctx context.Context) {
 		n.advisories(ctx)
 		n.mergeRepairs()
 	}
-}
-
-func first(found []Finding) int {
-	for _, f := range found {
-		if f.Code != 0 {
-			return f.Code
-		}
-	}
-	return 0
 }
 
 func gravest(found []Finding) (code int) {
@@ -107,23 +88,18 @@ func (n *notes) schemas(ctx context.Context, records []router.Record) {
 type notes struct {
 	*Config
 	side    string // begins the names of its checks
-	lenient bool   // a start does not stop at errors: they are warnings
 	found   []Finding
 	records []router.Record // with the schemas of the tables
 
-	connected bool            // to PostgreSQL
-	switching bool            // the relay would poll until it can stream
-	obstacles []start.Problem // that keep it polling
+	connected bool // to PostgreSQL
+	verdict   source.Verdict
 	state     source.State
-	facts     *start.Facts // nil unless replication was checked
+	facts     *start.Facts // nil unless the relay would stream
 }
 
 func (n *notes) add(f Finding) {
 	f.Check = n.side + f.Check
 	f.Message = oneLine(f.Message)
-	if n.lenient && f.Level == Error {
-		f.Level, f.Code = Warning, 0
-	}
 	n.found = append(n.found, f)
 }
 
@@ -155,14 +131,22 @@ func (n *notes) warnAbout(check string, err error) {
 // fail records an error, or each of those that are joined in it. Their remedy is fallback,
 // unless they have their own.
 func (n *notes) fail(check string, err error, fallback ...string) {
+	for _, f := range n.failures(check, err, strings.Join(fallback, "")) {
+		n.add(f)
+	}
+}
+
+// failures returns the findings that fail records.
+func (n *notes) failures(check string, err error, fallback string) (findings []Finding) {
 	for _, e := range daemon.Apart(err) {
 		f := report.Failure(check, e, relay.ExitCode(err))
-		f.Repair = cmp.Or(f.Repair, strings.Join(fallback, ""))
+		f.Repair = cmp.Or(f.Repair, fallback)
 		if f.Setup != nil {
 			f.Repair = n.setupFor(f.Setup)
 		}
-		n.add(f)
+		findings = append(findings, f)
 	}
+	return findings
 }
 
 // judge notes an error, or that there is none.

@@ -2,139 +2,90 @@ package check
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// postgres checks what the mode needs that a start would begin in, which is the one that the
-// progress table names, and what the mode needs that is asked for.
+// postgres describes what is in order, and prints the problems of the relay's own verdict.
 func (n *notes) postgres(ctx context.Context) {
-	var err error
-	n.state, err = n.Inspect(ctx)
-	n.Recover = n.state.Recover
-	mode, action := n.state.Current(), source.Decide(n.state)
-	if mode == polling.Polls || n.Mode == polling.Polls {
-		n.polling(ctx)
+	facts := n.assess(ctx)
+	if n.connected {
+		n.describe(facts)
 	}
-	if mode != n.Mode {
-		n.ok("mode", "the relay would start in %s mode, and then switch to %s", mode, n.Mode)
-	}
-	if action == source.Recover {
-		n.warn("mode", "", "the slot is missing or lost; the relay would attempt a recovery from the table")
-	}
-	if action == source.SwitchToReplication || action == source.Recover { // it polls until it can stream
-		n.Replication = n.AfterPolling()
-		n.lenient, n.switching = true, true
-	}
-	if mode == polling.Streams || n.Mode == polling.Streams {
-		n.replication(ctx)
-	}
-	n.lenient = false
-	if errors.Is(err, progress.ErrUnreadable) && n.Mode == polling.Streams && n.state.Slot == source.SlotUsable {
-		n.unprotected("progress", err)
+	n.problems()
+	if !n.connected {
 		return
 	}
-	if n.connected {
-		n.failover(ctx)
+	if s := n.verdict.Stream; s != nil {
+		if s.Decision.Err == nil && n.verdict.Failure() == nil {
+			n.ok("start", "the relay would %s", plan(s.Steps, s.Decision, n.Replication.Slot))
+		}
+		n.keeping(n.facts)
 	}
-	if n.connected && err == nil {
+	if facts.StateErr == nil {
+		n.failover(facts.Tables)
 		n.continuity()
 	}
-	switch {
-	case err != nil && (n.connected || first(n.found) == 0):
-		n.stopsFirst(err)
-	case action == source.RequireSetup:
-		n.moveFirst(func(f Finding) bool { return f.Level == Error && runsSetup(f) })
-	case action == source.CheckFirstStart && gravest(n.found) == daemon.Human: // it judges the slot before it polls
-		n.moveFirst(func(f Finding) bool { return f.Level == Error && f.Check != n.side+"polling" })
-	}
-	n.stuckPolling()
 }
 
-// cannotConnect reports a failed connection. -setup repairs it if the server says that the role is missing.
-func (n *notes) cannotConnect(err error) {
-	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "28000" && pg.Routine == "InitializeSessionUserId" {
-		n.fail("connection", err, n.setupCommand()) // a role without LOGIN has a repair of its own
-		return
+// assess gets the verdict, and takes over the settings that the relay would run with.
+func (n *notes) assess(ctx context.Context) *source.Facts {
+	facts := n.Read(ctx, source.ForCheck)
+	n.verdict = source.Assess(n.Settings, facts)
+	n.connected, n.state, n.Recover = facts.ConnectErr == nil, facts.State, facts.State.Recover
+	if n.verdict.Stream != nil {
+		n.Replication, n.facts = n.verdict.Stream.Config, facts.Stream
 	}
-	n.fail("connection", err)
+	return facts
 }
 
-// polling checks the tables that are read without a slot.
-func (n *notes) polling(ctx context.Context) {
-	relations, err := polling.Check(ctx, *n.Polling)
-	if err != nil && !errors.As(err, new(*replication.Problem)) {
-		n.cannotConnect(err)
+// describe reports the subjects about which the verdict has no problem.
+func (n *notes) describe(facts *source.Facts) {
+	if facts.Stream != nil {
+		n.ok("connection", "%s, %s", n.Database, facts.Stream.Encryption)
+	} else if facts.StreamErr == nil {
+		n.ok("connection", "%s", n.Database)
+	}
+	if mode := n.state.Current(); mode != n.Mode {
+		n.ok("mode", "the relay would start in %s mode, and then switch to %s", mode, n.Mode)
+	}
+	if n.verdict.Action == source.Recover {
+		n.warn("mode", "", "the slot is missing or lost; the relay would attempt a recovery from the table")
+	}
+	if facts.Tables != nil {
+		n.polledTables(facts.Tables.Relations)
+	}
+	if n.facts == nil {
 		return
 	}
-	n.connected = true
-	n.ok("connection", "%s", n.Database)
-	if err != nil {
-		n.fail("polling", err)
+	n.role(n.facts)
+	for _, about := range start.Subjects {
+		if n.verdict.About(source.Subject(about)) == nil {
+			n.asItMustBe(about, n.facts)
+		}
 	}
+}
+
+// polledTables describes the tables that are read without a slot.
+func (n *notes) polledTables(relations []*schema.Relation) {
 	for _, rel := range relations {
 		plan, err := n.Bind(rel)
 		if err != nil {
-			n.fail("table", replication.Configuration.Problem(repair.ReasonTableColumns, "%w", err))
-			continue
+			continue // the verdict has this problem
 		}
 		n.ok("table", "%s has the columns that the options name, and a usable position column", rel)
-		if n.Mode == n.state.Current() { // otherwise the replication checks do this
+		if n.facts == nil { // otherwise the stream's tables are described too
 			n.routing(rel, plan)
 		}
 	}
-}
-
-// replication checks what reading the WAL needs: it prints the decision that a start would come to.
-func (n *notes) replication(ctx context.Context) {
-	n.Replication.Recover = n.Recover
-	f, err := start.Look(ctx, n.Replication)
-	if err != nil {
-		n.cannotConnect(err)
-		return
-	}
-	n.ok("connection", "%s, %s", n.Database, f.Encryption)
-	n.connected, n.facts = true, f
-	n.role(f)
-	steps, d := start.Plan(&n.Replication, f, &start.Memory{})
-	if n.switching {
-		d.Problems = n.findObstacles(f, d.Problems)
-	}
-	for _, about := range start.Subjects {
-		wrong := slices.ContainsFunc(n.obstacles, func(p start.Problem) bool { return p.About == about })
-		for _, p := range d.Problems {
-			if p.About == about {
-				wrong = true
-				lenient := n.lenient
-				// A start tolerates options that do not fit a table, but only until that table's next row.
-				n.lenient = lenient || !p.Blocks && replication.Reason(p.Err) != repair.ReasonTableColumns
-				n.fail(about, p.Err)
-				n.lenient = lenient
-			}
-		}
-		if !wrong {
-			n.asItMustBe(about, f)
-		}
-	}
-	if d.Err == nil && len(n.obstacles) == 0 {
-		n.ok("start", "the relay would %s", plan(steps, d, n.Replication.Slot))
-	}
-	n.keeping(f)
 }
 
 // plan tells the steps as a sentence goes on.

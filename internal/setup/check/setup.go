@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
@@ -82,9 +81,6 @@ func (n *notes) withdrawSetup() {
 
 // trackedTables reports what polling risks, and what a position column would cost.
 func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
-	if n.state.SlotRecorded && !n.Recover && n.Mode == polling.Streams && n.state.Current() == polling.Streams { // otherwise it is checked with the tables
-		n.unprotected("progress", progress.StoreOf(n.Polling).CheckWritable(ctx, conn))
-	}
 	tables, err := eligibility.Find(ctx, conn, n.Polling)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package settings
+package setup
 
 import (
 	"context"
@@ -17,9 +17,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
@@ -35,7 +38,7 @@ const lockedTimeout = 5 * time.Second
 // setupJudge applies the rules of startup to a database whose plan is complete. The plan has
 // already compared each role's privileges, including the application's, with what it needs.
 type setupJudge struct {
-	*Settings
+	*settings.Settings
 	asAdmin func() (*pgx.ConnConfig, error)
 	report  provision.Reporter
 	result  provision.Result
@@ -100,7 +103,7 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 	if err == nil {
 		return true, pgsession.Close(conn)
 	}
-	role, roleErr := login(database)
+	role, roleErr := settings.Login(database)
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
 	wrongPassword := rejected && rejection.Code == invalidPassword && roleErr == nil && role.Password != "" && !role.IAM
 	if wrongPassword && !database.OptionsGivePassword() {
@@ -128,32 +131,49 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		config.Replication.Connect = j.asAdmin
 		config.Polling.Dial = config.Replication.Dial
 	}
+	config.Replication.Routable = config.Routable
+	verdict := source.Assess(config.Settings, config.Read(ctx, source.ForCheck))
 	var errs []error
-	for _, f := range check.Database(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()}).Checks {
-		aboutLogin := f.Check == "postgresql.replication" || f.Check == "postgresql.connection" || replication.Reason(f.Err) == repair.ReasonPrivilege
-		switch {
-		case f.Level == report.Warning && j.repeats(f.Check):
-			j.report.Warning(strings.TrimSuffix(f.Message+"; set "+f.Repair, "; set "))
-		case f.Err == nil || aboutLogin && !asItself:
-		case j.result.Locked != nil && (f.Code == daemon.Restart || errors.Is(f.Err, context.DeadlineExceeded) || pgsession.IsLockTimeout(f.Err)):
-		case f.Level == report.Error:
-			errs = appendDistinct(errs, &daemon.ExitError{Code: f.Code, Err: f.Err})
-		case replication.Reason(f.Err) == repair.ReasonTableUnnamed:
-			j.report.Warning(f.Message)
-		case slices.Contains(toleratedByStartup, f.Check):
-			errs = appendDistinct(errs, daemon.Configuration(f.Err))
+	for _, p := range verdict.Problems {
+		for _, cause := range daemon.Apart(p.Err) {
+			switch {
+			case (!asItself && dependsOnLogin(p.Subject, cause)) || (j.result.Locked != nil && causedByLock(p, cause)):
+			case p.Fails():
+				errs = appendDistinct(errs, &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause})
+			case p.Effect == source.Incomplete || p.Effect == source.Untracked:
+				errs = appendDistinct(errs, daemon.Configuration(cause))
+			case replication.Reason(cause) == repair.ReasonTableUnnamed:
+				j.report.Warning(cause.Error())
+			}
 		}
 	}
+	j.warnAboutUnsent(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()})
 	return errors.Join(errs...)
 }
 
-// repeats selects the warnings of -check about events or headers that would go unsent. The plan has warned about a new table.
-func (j *setupJudge) repeats(name string) bool {
-	return !j.result.CreatedOutbox && (name == "postgresql.other_table" || name == "postgresql.headers" && j.result.Changed)
+func dependsOnLogin(subject source.Subject, cause error) bool {
+	return subject == source.AboutConnection || subject == source.AboutReplication || replication.Reason(cause) == repair.ReasonPrivilege
 }
 
-// toleratedByStartup are the checks whose problems do not stop a relay that has its slot and another table to relay.
-var toleratedByStartup = []string{"postgresql.table", "postgresql.publication", "postgresql.progress"}
+// causedByLock reports whether a problem may be nothing but a check that waited for a locked table.
+func causedByLock(p source.Problem, cause error) bool {
+	return (p.Fails() && relay.ExitCode(p.Err) == daemon.Restart) || errors.Is(cause, context.DeadlineExceeded) || pgsession.IsLockTimeout(cause)
+}
+
+// warnAboutUnsent repeats the warnings of -check about events or headers that would go unsent. The plan has warned about a new table.
+func (j *setupJudge) warnAboutUnsent(ctx context.Context, config check.Config) {
+	if j.result.CreatedOutbox {
+		return
+	}
+	unsent, _ := check.FindUnsent(ctx, config) // the verdict has any cause that matters to the relay
+	warnings := unsent.Tables
+	if j.result.Changed {
+		warnings = append(warnings, unsent.Headers...)
+	}
+	for _, f := range warnings {
+		j.report.Warning(strings.TrimSuffix(f.Message+"; set "+f.Repair, "; set "))
+	}
+}
 
 // prunerErrors returns the errors of the pruner's configuration, and those with a repair. Others concern the proof of delivery, which a running relay may yet provide.
 func prunerErrors(result report.Report) error {

@@ -1,4 +1,5 @@
-package settings
+// Package setup runs -setup: it applies the plan of package provision, and judges the result by the relay's own verdict.
+package setup
 
 import (
 	"context"
@@ -12,14 +13,15 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/setup/provision"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// SetUp prepares the database through the connection of Setup.URL, or the relay's own if that is nil, and reports
+// Run prepares the database through the connection of Setup.URL, or the relay's own if that is nil, and reports
 // whether it changed anything. It writes only to report, and any number of processes may call it at once.
 // daemon.Code gives an error's exit code.
-func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (changed bool, _ error) {
+func Run(ctx context.Context, s *settings.Settings, report provision.Reporter) (changed bool, _ error) {
 	config, err := s.Provision()
 	if err != nil {
 		return false, daemon.Configuration(err)
@@ -38,7 +40,7 @@ func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (change
 	asAdmin := func() (*pgx.ConnConfig, error) { return admin.Copy(), nil }
 	result, err := provision.Run(ctx, config, replication.Config{Connect: asAdmin, ApplicationName: setupApplication()}, report)
 	if errors.Is(err, provision.ErrLogin) {
-		return false, s.setupLoginError(admin.User, err)
+		return false, loginError(s, admin.User, err)
 	}
 	if err == nil {
 		judge := setupJudge{Settings: s, asAdmin: asAdmin, report: report, result: result}
@@ -50,10 +52,10 @@ func (s *Settings) SetUp(ctx context.Context, report provision.Reporter) (change
 	return result.Changed, nil
 }
 
-func setupApplication() string { return postgres.ApplicationName(Program + " -setup") }
+func setupApplication() string { return postgres.ApplicationName(settings.Program + " -setup") }
 
-// setupLoginError replaces the relay's advice for a rejected role or password, which is to run the setup.
-func (s *Settings) setupLoginError(role string, err error) error {
+// loginError replaces the relay's advice for a rejected role or password, which is to run the setup.
+func loginError(s *settings.Settings, role string, err error) error {
 	option := repair.Either("OUTBOX_RELAY_SETUP_URL (or -setup.url)", repair.SetupURL())
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
 	switch {

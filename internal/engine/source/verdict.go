@@ -1,0 +1,93 @@
+package source
+
+import (
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// Verdict is the result of Assess. Startup fails with Blocker, -check prints every problem, and
+// -setup fails if one would leave events unsent.
+type Verdict struct {
+	Action Action
+	// Problems are ordered by their effect, the gravest first, and then as the relay would meet them.
+	Problems []Problem
+	// Stream is how the relay would begin to stream. It is nil if it would not, or if that is unknown.
+	Stream *StreamPlan
+}
+
+// StreamPlan is the result of start.Plan, with the configuration that it applies to.
+type StreamPlan struct {
+	Config   start.Config
+	Steps    []start.Step
+	Decision start.Decision
+}
+
+// Problem is something that is not as the relay needs it.
+type Problem struct {
+	Subject Subject
+	Effect  Effect
+	Err     error
+}
+
+// Subject is what a problem is about. It is one of these constants or of start.Subjects, and -check
+// uses it as the name of a finding.
+type Subject string
+
+// The subjects that Assess and its callers name.
+const (
+	AboutConnection  Subject = "connection"
+	AboutMode        Subject = "mode"
+	AboutProgress    Subject = "progress"
+	AboutPolling     Subject = "polling"
+	AboutFailover    Subject = "failover"
+	AboutReplication Subject = "replication"
+	AboutPublication Subject = "publication"
+	AboutTable       Subject = "table"
+)
+
+// Effect is what a problem does to the relay. Only Blocks stops a start; the others are tolerated.
+type Effect int
+
+// The effects, the gravest first.
+const (
+	// Blocks ends the start. The relay exits, or retries if the error is transient.
+	Blocks Effect = iota
+	// Withholds lets the relay start, but it leaves a table unread, or exits at that table's next row or at a takeover.
+	Withholds
+	// KeepsPolling lets the relay deliver, but only by polling, although replication is requested.
+	KeepsPolling
+	// Incomplete lets the relay stream, but new rows of some table do not reach it.
+	Incomplete
+	// Untracked lets the relay stream without storing its progress.
+	Untracked
+	// Unprotected lets the relay stream, but a lost slot could not be recovered.
+	Unprotected
+	// Harmless changes nothing about delivery.
+	Harmless
+)
+
+// Blocker returns the error with which a start fails, or nil.
+func (v *Verdict) Blocker() error { return v.first(Blocks) }
+
+// Failure returns the error that determines the exit code of -check, or nil. Besides a blocker, that is a
+// problem with which the relay would run, but not as it was asked to.
+func (v *Verdict) Failure() error { return v.first(KeepsPolling) }
+
+// About returns the gravest problem with a subject, or nil.
+func (v *Verdict) About(subject Subject) error {
+	for _, p := range v.Problems {
+		if p.Subject == subject {
+			return p.Err
+		}
+	}
+	return nil
+}
+
+// Fails reports whether -check treats the problem as an error.
+func (p Problem) Fails() bool { return p.Effect <= KeepsPolling }
+
+func (v *Verdict) first(mildest Effect) error {
+	if len(v.Problems) == 0 || v.Problems[0].Effect > mildest {
+		return nil
+	}
+	return v.Problems[0].Err
+}

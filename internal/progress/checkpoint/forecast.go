@@ -1,0 +1,133 @@
+package checkpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+)
+
+// Forecast is what slot recovery would do if a relay started now.
+type Forecast struct {
+	// Recovers reports that the relay would try to switch to polling, because its slot is lost or may lack events.
+	Recovers bool
+	// Refusal is the error with which that attempt would end, or nil.
+	Refusal error
+	// Risk is why a later loss of the slot could not be recovered, or nil.
+	Risk error
+}
+
+// ErrNoCheckpoint is the Risk until a relay has run with Config.Recover.
+var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with slot recovery on")
+
+// Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
+func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready []*eligibility.Table) Forecast {
+	cfg := config{shared}
+	rows, err := cfg.loadLive(ctx, conn)
+	if err != nil {
+		return Forecast{Risk: err}
+	}
+	tracked := slices.DeleteFunc(slices.Clone(rows), func(row progress.Row) bool {
+		return !slices.ContainsFunc(ready, func(t *eligibility.Table) bool { return t.OID == row.OID })
+	})
+	return cfg.predict(ctx, conn, rows, tracked)
+}
+
+// CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
+// speaks against recovering a later loss. The error has the reason SlotLost if the next start
+// would exit despite a usable slot. It changes nothing.
+func CheckRecovery(ctx context.Context, shared progress.Config) error {
+	cfg := config{shared}
+	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+		forecast := cfg.predict(ctx, conn, rows, rows)
+		return cmp.Or(forecast.Refusal, forecast.Risk)
+	})
+}
+
+func (c *config) predict(ctx context.Context, conn *pgx.Conn, rows, tracked []progress.Row) (forecast Forecast) {
+	slot, cause, err := c.readSlot(ctx, conn)
+	lost := cause != ""
+	if err == nil && !lost {
+		cause, err = c.predictDistrust(ctx, conn, rows, tracked, slot)
+	}
+	if err != nil {
+		return Forecast{Risk: err}
+	}
+	if streamed := streamedOnly(slices.Clone(rows)); cause != "" && anyCheckpoint(streamed) {
+		forecast.Recovers, forecast.Refusal = true, c.refusal(ctx, conn, streamed, cause)
+	}
+	if _, rejected := errors.AsType[*pgconn.PgError](forecast.Refusal); rejected && !lost { // Session.tolerate streams on
+		return Forecast{Risk: forecast.Refusal}
+	}
+	if !lost || !forecast.Recovers {
+		forecast.Risk = c.risk(ctx, conn, tracked)
+	}
+	return forecast
+}
+
+// predictDistrust returns why a relay that acquired the slot now would start a recovery. The leader has already
+// judged an active slot, and a relay that cannot write its progress rows cannot record a recovery.
+func (c *config) predictDistrust(ctx context.Context, conn *pgx.Conn, rows, tracked []progress.Row, slot *start.Slot) (cause progress.RecoveryCause, _ error) {
+	if slot.Active {
+		return "", nil
+	}
+	if err := c.store().CheckWritable(ctx, conn); err != nil {
+		return "", err
+	}
+	record, err := c.store().LoadSlotRecord(ctx, conn)
+	if err != nil {
+		return "", err
+	}
+	err = pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		cause, err = c.distrust(ctx, conn, rows, tracked, slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
+		return err
+	})
+	return cause, err
+}
+
+// refusal returns why polling from the checkpoints might miss events. A locked table is checked later, when it is polled.
+func (c *config) refusal(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause) error {
+	for _, row := range rows {
+		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) error { return c.store().CheckRecoverable(ctx, conn, &row, cause) })
+		if err != nil && !pgsession.IsLockTimeout(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// risk returns the first obstacle to a later recovery, even one that cannot have cost an event yet.
+func (c *config) risk(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+	for _, row := range rows {
+		switch {
+		case row.Mode == string(progress.Polls) && !row.Fresh:
+			continue
+		case !row.HasCheckpoint():
+			return ErrNoCheckpoint
+		case row.Doubt != "":
+			return c.store().DoubtError(row.Doubt)
+		}
+		var found progress.Obstacle
+		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) (err error) {
+			found, err = c.store().FindObstacle(ctx, conn, &row)
+			return err
+		})
+		if err != nil && !pgsession.IsLockTimeout(err) {
+			return err
+		}
+		if found.Reason != "" {
+			return errors.New(found.Reason)
+		}
+	}
+	return nil
+}
