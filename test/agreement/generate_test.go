@@ -117,6 +117,17 @@ func (g *generator) foreignDatabase() {
 	}
 }
 
+// Migrations of the position column. They do nothing to an outbox that has none.
+const (
+	retypePosition = `DO $$ BEGIN
+		ALTER TABLE outbox ALTER position DROP IDENTITY IF EXISTS;
+		ALTER TABLE outbox ALTER position DROP DEFAULT;
+		ALTER TABLE outbox ALTER position TYPE uuid USING gen_random_uuid(), ALTER position SET DEFAULT gen_random_uuid();
+		EXCEPTION WHEN undefined_column THEN END $$`
+	renamePosition  = `DO $$ BEGIN ALTER TABLE outbox RENAME position TO retired; EXCEPTION WHEN undefined_column THEN END $$`
+	replacePosition = `DO $$ BEGIN ALTER TABLE outbox DROP position; ALTER TABLE outbox ADD position bigserial; EXCEPTION WHEN undefined_column THEN END $$`
+)
+
 // damagedDatabase was set up, and changed afterwards.
 func (g *generator) damagedDatabase() {
 	g.add(0.5, "", plainOutbox, partitionedOutbox, plainOutbox+"; "+identity, serialIDOutbox)
@@ -139,6 +150,7 @@ func (g *generator) damagedDatabase() {
 		{`DROP PUBLICATION IF EXISTS outbox_relay`, `DO $$ BEGIN ALTER PUBLICATION outbox_relay DROP TABLE outbox; EXCEPTION WHEN undefined_object THEN END $$`},
 		{dropSlot, dropSlot, dropSlot + "; " + `ALTER ROLE $relay SET default_transaction_read_only = on`},
 		{`DELETE FROM outbox_relay`, `DROP TABLE outbox_relay`, olderProgress, `DROP TABLE outbox_pruner`},
+		{retypePosition, renamePosition, replacePosition},
 	} {
 		g.damage = append(g.damage, g.pick(0.25, "", dimension...)...)
 	}

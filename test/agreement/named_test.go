@@ -20,7 +20,8 @@ const (
 )
 
 func namedStates() []state {
-	states := slices.Concat(ordinaryStates(), accessStates(), loginStates(), optionStates(), neighborStates(), silentStates(), lostSlotStates(), migrationStates())
+	states := slices.Concat(ordinaryStates(), accessStates(), loginStates(), optionStates(), neighborStates(), silentStates(), lostSlotStates(), migrationStates(),
+		positionStates())
 	for i := range states {
 		states[i].named = true
 	}
@@ -260,6 +261,21 @@ func lostSlotStates() []state {
 	}
 	for i := range states {
 		states[i].history, states[i].pending, states[i].complete = relayed, true, true
+	}
+	return states
+}
+
+func positionStates() []state {
+	states := []state{
+		{name: "retyped position", damage: []string{retypePosition}, says: []string{"would stream", "its type is uuid"}},
+		{name: "renamed position", damage: []string{renamePosition}, says: []string{"would stream", "has no column position"}},
+		{name: "replaced position", damage: []string{replacePosition}},
+		{name: "retyped position, polled", options: []string{polling}, damage: []string{retypePosition}, says: []string{`"exit_code": 2`}},
+		{name: "renamed position, polled", options: []string{polling}, damage: []string{renamePosition}, says: []string{`"exit_code": 2`}},
+		{name: "replaced position, polled", options: []string{polling}, damage: []string{replacePosition}, says: []string{`"exit_code": 2`}},
+	}
+	for i := range states {
+		states[i].history, states[i].pending, states[i].checkFirst, states[i].complete = relayed, true, true, true
 	}
 	return states
 }
