@@ -268,6 +268,7 @@ func lostSlotStates() []state {
 func positionStates() []state {
 	states := []state{
 		{name: "retyped position", damage: []string{retypePosition}, says: []string{"would stream", "its type is uuid"}},
+		{name: "retyped position beside a serial id", sql: []string{serialIDOutbox}, options: []string{polling}, damage: []string{retypePosition}},
 		{name: "renamed position", damage: []string{renamePosition}, says: []string{"would stream", "has no column position"}},
 		{name: "replaced position", damage: []string{replacePosition}},
 		{name: "retyped position, polled", options: []string{polling}, damage: []string{retypePosition}, says: []string{`"exit_code": 2`}},

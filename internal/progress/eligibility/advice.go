@@ -67,15 +67,32 @@ func checkTable(c *progress.Config, t *Table, role string) []error {
 }
 
 // checkSetUp reports a table that lacks its position column or its progress row.
-func checkSetUp(c *progress.Config, t *Table) error {
+func checkSetUp(ctx context.Context, conn *pgx.Conn, c *progress.Config, t *Table) error {
 	switch {
 	case t.Partition: // reported by checkTable
 	case t.Position.Type == "":
-		return needsColumn(c, c.Position, t.Explain(dbstate.NoColumn, "").Error())
+		return missingColumn(ctx, conn, c, t)
 	case t.Mode == "" && !slices.ContainsFunc(t.Position.Check(dbstate.ForRelay), dbstate.Defect.NeedsColumn):
 		return &repair.Setup{Err: fmt.Errorf("relay %s has no progress row for %s in %s", c.Name, t, c.Progress)}
 	}
 	return nil
+}
+
+// missingColumn explains a table that lacks the configured position column. -setup does not add one while the
+// stored progress refers to a column that still exists, as it does after a rename.
+func missingColumn(ctx context.Context, conn *pgx.Conn, c *progress.Config, t *Table) error {
+	problem := t.Explain(dbstate.NoColumn, "")
+	if t.Mode != "" && !t.Fresh {
+		switch tracked, err := dbstate.TrackedColumn(ctx, conn, t.OID, progress.DefaultPosition); {
+		case err != nil:
+			return errors.Join(problem, err)
+		case tracked != "":
+			return repair.Command(fmt.Errorf("%w, and its stored progress seems to refer to column %s; "+
+				"if the column was renamed, rename it back, or restart the relay and the pruner with", problem, tracked),
+				repair.With("table.field.position", tracked).String())
+		}
+	}
+	return needsColumn(c, c.Position, problem.Error())
 }
 
 func needsColumn(c *progress.Config, column, problem string) error {

@@ -54,7 +54,7 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 	for _, t := range tables {
 		var wrong []error
 		if denied == nil {
-			wrong = append(wrong, checkSetUp(c, t))
+			wrong = append(wrong, checkSetUp(ctx, conn, c, t))
 		}
 		wrong = append(wrong, checkTable(c, t, role)...)
 		if denied == nil && errors.Join(wrong...) == nil {

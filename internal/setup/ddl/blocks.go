@@ -126,6 +126,7 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,
 		"$invalidated", dbstate.SlotInvalidatedSQL,
+		"$tracked_column", dbstate.TrackedColumnSQL("target", replication.Literal(progress.DefaultPosition)),
 		"$usable", dbstate.UsablePositionSQL,
 	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 SET LOCAL client_min_messages = warning;

@@ -12,11 +12,7 @@ DECLARE
 BEGIN
     SELECT * INTO existing FROM $row stored;
     EXIT track WHEN FOUND AND has_column;
-    -- The tracked column still exists unless a column was dropped after the last one that has a sequence.
-    IF NOT existing.fresh AND NOT coalesce((SELECT attisdropped FROM pg_attribute WHERE attrelid = target AND attnum > 0
-        AND CASE WHEN attisdropped THEN true ELSE pg_get_serial_sequence(outbox_name, attname) IS NOT NULL END
-        ORDER BY attnum DESC LIMIT 1), true)
-    THEN
+    IF NOT existing.fresh AND $tracked_column IS NOT NULL THEN
         RAISE EXCEPTION 'relay % already tracks % by a column other than %', $name, target, $attribute
             USING HINT = format('Pass the relay''s -table.field.position. To switch columns instead, stop the relay, '
                 'run the statement below and this setup, then -resend the rows whose old position is above %s.'
