@@ -16,6 +16,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -41,9 +42,14 @@ host all elsewhere 127.0.0.1/32 reject
 host all all 127.0.0.1/32 trust
 `
 
+// TestCommonStates is the part of the named states that make test runs.
+func TestCommonStates(t *testing.T) {
+	verifyAll(t, pgtest.Shared(t), slices.DeleteFunc(namedStates(), func(s state) bool { return !s.common }))
+}
+
 func TestNamedStates(t *testing.T) {
 	server := pgtest.New(t, pgserver.Config{Files: map[string][]byte{"pg_hba.conf": []byte(hba)}})
-	verifyAll(t, server, namedStates())
+	verifyAll(t, server, slices.DeleteFunc(namedStates(), func(s state) bool { return s.common }))
 }
 
 func TestGeneratedStates(t *testing.T) {

@@ -30,9 +30,9 @@ func namedStates() []state {
 
 func ordinaryStates() []state {
 	return []state{
-		{name: "empty database", quiet: true, complete: true},
+		{name: "empty database", common: true, quiet: true, complete: true},
 		{name: "empty database polled", options: []string{polling}, quiet: true, complete: true},
-		{name: "Debezium's slot and publication", quiet: true, complete: true, sql: []string{
+		{name: "Debezium's slot and publication", common: true, quiet: true, complete: true, sql: []string{
 			plainOutbox, `CREATE TABLE orders (id int PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES`, createSlot,
 		}, options: []string{"publication.name=dbz_publication"}},
 	}
@@ -41,7 +41,7 @@ func ordinaryStates() []state {
 func accessStates() []state {
 	return []state{
 		{name: "row-level security on the progress table", history: setUp, damage: []string{progressRLS}, exit: 2, says: []string{"row-level security"}, complete: true},
-		{name: "row-level security on the progress table, checked", history: setUp, damage: []string{progressRLS}, checkFirst: true,
+		{name: "row-level security on the progress table, checked", common: true, history: setUp, damage: []string{progressRLS}, checkFirst: true,
 			says: []string{"row-level security"}, complete: true},
 		{name: "row-level security on the pruner's table", history: setUp, damage: []string{`ALTER TABLE outbox_pruner ENABLE ROW LEVEL SECURITY`},
 			says: []string{"warning", "DISABLE ROW LEVEL SECURITY"}, complete: true},
@@ -239,7 +239,7 @@ func lostSlotStates() []state {
 	states := []state{
 		{name: "invalidated slot", alone: true, prepare: invalidateSlot, checkFirst: true},
 		{name: "invalidated slot, without recovery", alone: true, sql: []string{plainOutbox}, prepare: invalidateSlot, exit: 2, says: []string{"replication slot"}},
-		{name: "lost slot and a deleted checkpoint row", damage: []string{deleteDelivered, dropSlot}, checkFirst: true, says: []string{"was deleted", accept}},
+		{name: "lost slot and a deleted checkpoint row", common: true, damage: []string{deleteDelivered, dropSlot}, checkFirst: true, says: []string{"was deleted", accept}},
 		{name: "lost slot and a doubted checkpoint", damage: []string{doubt, dropSlot}, checkFirst: true, says: []string{"could miss events", accept}},
 		{name: "lost slot and a doubted checkpoint before polling", damage: []string{doubt, dropSlot}, changes: []string{polling},
 			checkFirst: true, says: []string{"could miss events", accept}},
@@ -247,7 +247,7 @@ func lostSlotStates() []state {
 			exit: 2, says: []string{"could miss events"}},
 		{name: "recovery with an older progress table", options: []string{"slot.recover=true"}, damage: []string{olderProgress},
 			checkFirst: true, says: []string{"lacks the columns"}},
-		{name: "advanced slot and no index", damage: []string{advanceSlot, `DROP INDEX outbox_position_idx`}, checkFirst: true, says: []string{`"exit_code": 2`}},
+		{name: "advanced slot and no index", common: true, damage: []string{advanceSlot, `DROP INDEX outbox_position_idx`}, checkFirst: true, says: []string{`"exit_code": 2`}},
 		{name: "lost slot before polling, without recovery", options: []string{"slot.recover=false"}, sql: []string{plainOutbox, identity}, changes: []string{polling},
 			prepare: func(w *world) {
 				w.setup("")
@@ -267,7 +267,7 @@ func lostSlotStates() []state {
 
 func positionStates() []state {
 	states := []state{
-		{name: "retyped position", damage: []string{retypePosition}, says: []string{"would stream", "its type is uuid"}},
+		{name: "retyped position", common: true, damage: []string{retypePosition}, says: []string{"would stream", "its type is uuid"}},
 		{name: "retyped position beside a serial id", sql: []string{serialIDOutbox}, options: []string{polling}, damage: []string{retypePosition}},
 		{name: "renamed position", damage: []string{renamePosition}, says: []string{"would stream", "has no column position"}},
 		{name: "replaced position", damage: []string{replacePosition}},

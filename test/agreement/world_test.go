@@ -44,6 +44,7 @@ const (
 type state struct {
 	name    string
 	since   int      // the oldest version of PostgreSQL that can have this state
+	common  bool     // make test runs it
 	alone   bool     // it changes the server's settings
 	role    string   // replaces the relay's generated role name
 	sql     []string // run by the superuser
