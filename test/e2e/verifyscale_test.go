@@ -74,9 +74,9 @@ func (in *incidents) insert(key string, padding int) (id string) {
 }
 
 // deliver runs the relay until it has sent all rows.
-func (in *incidents) deliver() {
+func (in *incidents) deliver(options ...string) {
 	in.t.Helper()
-	relay := in.Relay("-bootstrap.servers", in.bootstrap, smallRequests)
+	relay := in.Relay(append(options, "-bootstrap.servers", in.bootstrap, smallRequests)...)
 	in.Await(`SELECT done >= (SELECT max(position) FROM outbox) FROM outbox_relay`)
 	relay.Stop(in.t)
 }
@@ -217,6 +217,24 @@ func TestRedriveLeavesOutWhatItCannotSendAndReportsRemovedDeadLetters(t *testing
 	}
 	in.MustShell(`echo pruner.retention=720h >> outbox.conf`)
 	in.run("-check", 0, warning+" 720h")
+}
+
+// A redrive that cannot find a dead letter's row would report it as gone, and never send it.
+func TestRedriveFindsRowsByAnyKindOfID(t *testing.T) {
+	t.Parallel()
+	in := newIncidents(t)
+	for _, tc := range []struct{ kind, id, options string }{
+		{kind: "text", id: `it's "a\b"`},
+		{kind: "bigint", id: "-9000000000"},
+		{kind: "bytea", id: `\x00ff`},
+		{kind: "text", id: "replaced", options: "-table.fields.additional.placement=type:header:id"},
+	} {
+		in.Exec(`DELETE FROM outbox; ALTER TABLE outbox ALTER id DROP DEFAULT, ALTER id TYPE ` + tc.kind + ` USING NULL`)
+		in.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+			VALUES ($1::text::`+tc.kind+`, $2, 'key', 'Changed', to_jsonb(repeat('x', 30000)))`, tc.id, in.AggregateType("public"))
+		in.deliver(strings.Fields(tc.options)...)
+		in.run(redrive+" "+tc.options, 0, "1 delivered")
+	}
 }
 
 func newAdmin(t *testing.T, bootstrap string) *kadm.Client {
