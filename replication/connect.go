@@ -95,7 +95,7 @@ func onlyPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	if conn.ParameterStatus("in_hot_standby") != "on" {
 		return nil
 	}
-	return &Problem{Transient, "standby", errors.New("the server is a standby, and the relay reads from the primary; to decode on a standby instead, add target_session_attrs=standby to the connection string")}
+	return &Problem{Transient, repair.ReasonStandby, errors.New("the server is a standby, and the relay reads from the primary; to decode on a standby instead, add target_session_attrs=standby to the connection string")}
 }
 
 // Dial opens an ordinary connection and pins its session settings. Behind a proxy it leaves

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
@@ -69,7 +70,7 @@ func lookUp[T any](ctx context.Context, s *Stream, what string, query func(conte
 
 // mayPass reports whether a query can succeed later in the same session.
 func mayPass(err error) bool {
-	return ClassOf(err) == Transient && Reason(err) != "standby" && !shuttingDown(err)
+	return ClassOf(err) == Transient && Reason(err) != repair.ReasonStandby && !shuttingDown(err)
 }
 
 // keepWaiting returns an error if a lookup must be given up. Ending the session would not make a slow or full

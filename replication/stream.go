@@ -264,7 +264,7 @@ func (s *Stream) serverError(pg *pgconn.PgError) error {
 	}
 	switch v := bySQLState(pg.Code); {
 	case waitsForStandby(pg.Message): // a server that shuts down does not, and ends the stream
-		return &Problem{Transient, "standby", err}
+		return &Problem{Transient, repair.ReasonStandby, err}
 	case pg.Code == "42704":
 		return human("publication_missing", fmt.Errorf("%w: rows were written while the publication did not exist, so the slot cannot decode them. %s", err, overHole(s.slot)))
 	case v.class == Human: // about what the slot holds: no later try gets past it

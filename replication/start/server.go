@@ -3,6 +3,7 @@ package start
 import (
 	"cmp"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -30,9 +31,9 @@ func (j *judge) server() {
 	switch {
 	case !j.Standby:
 	case major < standbyMajor:
-		j.note("standby", true, replication.Configuration.Problem("standby", "target_session_attrs selects a standby, but PostgreSQL %s does not support logical decoding on standbys; use the primary, or version %d or later", j.Version, standbyMajor))
+		j.note("standby", true, replication.Configuration.Problem(repair.ReasonStandby, "target_session_attrs selects a standby, but PostgreSQL %s does not support logical decoding on standbys; use the primary, or version %d or later", j.Version, standbyMajor))
 	case j.Slot != nil && j.Slot.Synced:
-		j.note("standby", true, replication.Transient.Problem("standby", "replication slot %q is synchronized from the primary and cannot be read before a promotion", j.cfg.Slot))
+		j.note("standby", true, replication.Transient.Problem(repair.ReasonStandby, "replication slot %q is synchronized from the primary and cannot be read before a promotion", j.cfg.Slot))
 	}
 	j.note("replication", true, j.moreSenders())
 	j.note("wal_level", true, j.checkWALLevel())

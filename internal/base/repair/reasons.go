@@ -8,6 +8,7 @@ const (
 	ReasonDNS                = "dns"
 	ReasonNetwork            = "network"
 	ReasonNoDatabase         = "no_database"
+	ReasonStandby            = "standby"
 	ReasonTLS                = "tls"
 	ReasonTooManyConnections = "too_many_connections"
 

@@ -69,7 +69,7 @@ func refuseStandby(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("check whether the server is a standby: %w", err)
 	}
 	if standby {
-		return &replication.Problem{Class: replication.Transient, Reason: "standby", Err: errors.New("connected to a standby, where progress cannot be recorded; " +
+		return &replication.Problem{Class: replication.Transient, Reason: repair.ReasonStandby, Err: errors.New("connected to a standby, where progress cannot be recorded; " +
 			"add target_session_attrs=read-write to the connection string, or point the pooler at the primary")}
 	}
 	return nil

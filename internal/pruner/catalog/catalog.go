@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -33,7 +34,7 @@ func ReadServer(ctx context.Context, conn *pgx.Conn) (s Server, err error) {
 		return s, fmt.Errorf("identify the server: %w", err)
 	}
 	if standby {
-		return s, replication.Transient.Problem("standby", "connected to a standby; add target_session_attrs=read-write to the connection string so that the primary is chosen")
+		return s, replication.Transient.Problem(repair.ReasonStandby, "connected to a standby; add target_session_attrs=read-write to the connection string so that the primary is chosen")
 	}
 	return s, nil
 }
