@@ -152,6 +152,17 @@ func TestTableLookupWaitsForABusyServer(t *testing.T) {
 	}
 }
 
+// Without an observer, nothing would report the wait, so the lookup fails as soon as its query does.
+func TestTableLookupWithoutAnObserverDoesNotRetry(t *testing.T) {
+	t.Parallel()
+	r := newBusyRig(t, pgtest.NewDB(t), 0)
+	r.db.Exec(t, `ALTER ROLE `+r.db.Name+` CONNECTION LIMIT 0`)
+	r.db.Exec(t, killSQL)
+	if err := r.stream.Describe(t.Context(), new(schema.Relation)); replication.Reason(err) != "too_many_connections" {
+		t.Errorf("got %v", err)
+	}
+}
+
 // A fast shutdown ends the SQL connection first, and then waits until the stream has confirmed everything.
 func TestHeldTransactionDoesNotDelayAShutdown(t *testing.T) {
 	t.Parallel()

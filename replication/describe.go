@@ -58,8 +58,8 @@ func lookUp[T any](ctx context.Context, s *Stream, what string, query func(conte
 		if s.sql.await(ctx, tickEvery); ended {
 			break
 		}
-		if err := s.keepWaiting(ctx, time.Since(began), fmt.Errorf("%s: %w", what, err)); err != nil {
-			return result, err
+		if err := s.keepWaiting(ctx, time.Since(began), fmt.Errorf("cannot %s: %w", what, err)); err != nil {
+			return result, fmt.Errorf("%s: %w", what, err)
 		}
 	}
 	if err != nil {
@@ -79,9 +79,9 @@ func (s *Stream) keepWaiting(ctx context.Context, waited time.Duration, reason e
 	limited := s.observed == nil || s.stop.Err() != nil
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("%w: %w", reason, context.Cause(ctx))
+		return context.Cause(ctx)
 	case limited && waited >= describeTimeout:
-		return fmt.Errorf("%w: %w", reason, context.DeadlineExceeded)
+		return context.DeadlineExceeded
 	case s.observed == nil:
 		return nil
 	case waited >= visibility.StallLimit:
