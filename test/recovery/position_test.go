@@ -81,3 +81,20 @@ func TestPolledRowsOfAPartitionAreNotStreamedAgain(t *testing.T) {
 		})
 	}
 }
+
+// A row that the stream ignores was never sent, so it must not enter the checkpoint that its table gets later.
+func TestIgnoredRowIsSentOnceItsTableIsAnOutbox(t *testing.T) {
+	t.Parallel()
+	const tables = "public.outbox,public.second"
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	r.Exec(`CREATE TABLE staging (` + deployment.Columns + `, position bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (id));
+		CREATE TRIGGER ledger AFTER INSERT ON staging FOR EACH ROW EXECUTE FUNCTION audit.append();
+		ALTER PUBLICATION outbox_relay ADD TABLE staging`)
+	r.relay = r.Relay("-table.include.list", tables, "-table.unnamed.handling.mode", "warn").Listening(t)
+	r.awaitCheckpoint()
+	r.insertInto("public.staging")
+	r.awaitLog(0, "ignoring a published table")
+	r.Exec(`ALTER TABLE staging RENAME TO second`)
+	r.SetUp("-table.include.list", tables)
+	r.AwaitDelivery()
+}

@@ -35,8 +35,11 @@ type Feed struct {
 	Parent func(child uint32) (uint32, replication.Name, error)
 	// Wait blocks until ready is readable, and keeps the source alive meanwhile.
 	Wait func(ready <-chan struct{}, h replication.Handler) error
-	// Delivered reports that a row was sent before a mode switch. It may be nil.
+	// Delivered reports that a row was sent before a mode switch. Otherwise the row enters the checkpoint
+	// once its transaction is acknowledged, so the handler must send it. It may be nil.
 	Delivered func(*schema.Relation, []schema.Datum, pglogrepl.LSN) (bool, error)
+	// WasPolled is Delivered for a row that the handler will not send: it leaves the checkpoint alone. It may be nil.
+	WasPolled func(*schema.Relation, []schema.Datum, pglogrepl.LSN) bool
 	// BacklogRead reports whether the handler has seen all events that were waiting when the source opened, given
 	// the position of the latest commit or keepalive. It is nil for a snapshot.
 	BacklogRead func(read pglogrepl.LSN) bool
@@ -122,17 +125,19 @@ func (h *Handler) routeRow(rel *schema.Relation, before, values []schema.Datum) 
 	if err != nil {
 		return err
 	}
-	// An unlisted table may be a partition whose row was polled through its outbox. Such a row must not pause the stream.
-	if before == nil && h.feed.Delivered != nil && !t.ignored {
-		if delivered, err := h.feed.Delivered(t.whole, values, h.transaction.CommitLSN); delivered || err != nil {
-			return err
-		}
-	}
 	if t.plan == nil {
+		// An unlisted table may be a partition whose row was polled through its outbox. Such a row must not pause the stream.
+		if before == nil && h.feed.WasPolled != nil && h.feed.WasPolled(t.whole, values, h.transaction.CommitLSN) {
+			return nil
+		}
 		return h.handleUnlistedRow(t)
 	}
 	if before != nil {
 		values = t.fillUnchanged(t.whole, before, values, h.cfg.Unavailable)
+	} else if h.feed.Delivered != nil {
+		if delivered, err := h.feed.Delivered(t.whole, values, h.transaction.CommitLSN); delivered || err != nil {
+			return err
+		}
 	}
 	position := h.position(t, before, values)
 	values = t.project(values, &t.newRow)

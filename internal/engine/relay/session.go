@@ -95,6 +95,7 @@ func (r *Relay) newSession(ctx, stop context.Context, src source.Source, abort c
 		},
 		Parent:        r.parentLookup(ctx, info),
 		Delivered:     src.Delivered,
+		WasPolled:     info.WasPolled,
 		NoPositions:   info.Kind == source.KindStream && !info.Recovers,
 		Receipts:      r.cfg.Transactions.Enabled(),
 		ReceiptOrigin: info.ReceiptOrigin,

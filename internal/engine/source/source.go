@@ -38,6 +38,8 @@ type Info struct {
 	Recovers bool
 	// BacklogRead is pipeline.Feed.BacklogRead. It is nil for a snapshot.
 	BacklogRead func(read pglogrepl.LSN) bool
+	// WasPolled is pipeline.Feed.WasPolled. It is nil unless the source reads the WAL.
+	WasPolled func(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) bool
 	// ReceiptOrigin is polling.Source.ReceiptOrigin. It is nil for other sources.
 	ReceiptOrigin func() receipt.Origin
 }

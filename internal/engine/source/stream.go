@@ -112,7 +112,7 @@ var errReadyToPoll = errors.New("polling can take over")
 
 func (s *stream) Info() Info {
 	return Info{Kind: KindStream, Start: uint64(s.Position().Confirmed), Slot: s.settings.Replication.Slot, Recovers: s.settings.Recover,
-		BacklogRead: func(read pglogrepl.LSN) bool { return read >= s.walEnd }}
+		BacklogRead: func(read pglogrepl.LSN) bool { return read >= s.walEnd }, WasPolled: s.wasPolled}
 }
 
 func (s *stream) Run(ctx, stop context.Context, c Consumer) error {
@@ -168,6 +168,10 @@ func (s *stream) Delivered(rel *schema.Relation, values []schema.Datum, commit p
 		return false, nil
 	}
 	return s.progress.Delivered(rel, values, commit)
+}
+
+func (s *stream) wasPolled(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) bool {
+	return s.progress != nil && s.progress.WasPolled(rel, values, commit)
 }
 
 // MaySend is false before the server can have ended the session. That also holds while the session drains.

@@ -50,7 +50,7 @@ type Stream struct {
 // Session connects one WAL stream with the progress table. It filters out the rows that polling
 // has delivered, limits what the stream confirms and, with Config.Recover, keeps the checkpoint.
 //
-// The stream's goroutine calls Delivered and Confirmable. Any one other method may run beside them.
+// The stream's goroutine calls Delivered, WasPolled and Confirmable. Any one other method may run beside them.
 type Session struct {
 	cfg    config
 	stream Stream
@@ -198,6 +198,16 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 		s.ledger.add(streamedRows{commit: commit, table: rel.OID, numbered: numbered, lo: position, hi: position})
 	}
 	return false, nil
+}
+
+// WasPolled reports whether polling has delivered a row that the stream will not send. Unlike Delivered, it does not
+// note the row: if its table were tracked later, the cursor would cover an event that Kafka has never received.
+func (s *Session) WasPolled(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) bool {
+	if s.Past(commit) {
+		return false
+	}
+	position, numbered := s.filter.position(rel, values)
+	return numbered && s.filter.polled(rel.OID, position, commit)
 }
 
 // Confirmable returns how far the slot may be confirmed when the stream is acknowledged up to acked.
