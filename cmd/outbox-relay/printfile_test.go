@@ -150,8 +150,25 @@ func TestPrintedFileNamesItsSecrets(t *testing.T) {
 			t.Errorf("%q is not in both the file and stderr:\n%s\n%s", want, content, stderr)
 		}
 	}
-	for _, url := range []string{"host=db password=geheim", "postgres://u:other@db/shop?sslpassword=geheim", "postgres://u:12#geheim@db/shop"} {
+	for _, url := range []string{"host=db password=geheim", "postgres://u:other@db/shop?sslpassword=geheim", "postgres://u:12#geheim@db/shop", "postgres://u:a@b?geheim@db/shop"} {
 		assertSameConfiguration(t, "-bootstrap.servers=kafka:9092", "-database.url="+url)
+	}
+}
+
+// The relay does not validate the pruner's URL, so a password with unescaped characters reaches the printer.
+func TestPrintedFileHasNoPartOfAnUnescapedPassword(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"a@geheim/b", "a@b#geheim"} {
+		printFile(t, "-config", writeConfig(t, "pruner.database.url=postgres://pruner:"+password+"@db/shop\n"))
+	}
+}
+
+// The brokers may come from a variable. The pruner must still not take the relay's batch size and address for its own.
+func TestPrintedFileIsSharedWithoutBrokers(t *testing.T) {
+	t.Parallel()
+	path, content, _ := printFile(t, "-batch.size=100000", "-web.listen-address=127.0.0.1:9290")
+	if pruner, err := prunerValues("-config", path); err != nil || len(pruner) != 0 {
+		t.Errorf("the pruner reads %v: %v\n%s", pruner, err, content)
 	}
 }
 

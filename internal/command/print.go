@@ -38,6 +38,7 @@ func printFile(s *settings.Settings, p daemon.Process, mistakes *options.Mistake
 		Skip:    belongsToCommand,
 		Values:  s.OverruledImports(),
 		CanWait: isConnectionOption,
+		Marker:  "mode",
 	}, mistakes)
 	if err != nil {
 		return err

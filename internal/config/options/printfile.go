@@ -18,6 +18,9 @@ type FileRequest struct {
 	// CanWait selects the options whose value may still be unknown, as that of a secret may. The file cannot leave
 	// out any other option, because its default would then apply unnoticed.
 	CanWait func(name string) bool
+	// Marker is an option that only this program has. Its default is written if the file has no other such line,
+	// because the other program would then take every line for its own.
+	Marker string
 }
 
 // PrintFile returns a configuration file that sets what the parsed sources set, including the lines of the other
@@ -42,6 +45,10 @@ func (s *Set) PrintFile(request FileRequest, mistakes *MistakesError) (text stri
 				file.assign(o.name, o, o.text)
 			}
 		}
+	}
+	if marker := s.byName[request.Marker]; marker != nil && !file.marked {
+		file.section = "This line tells " + s.sharing.PeerProgram + " that the file is shared."
+		file.assign(marker.name, marker, marker.text)
 	}
 	file.section = s.sharing.PeerProgram
 	for _, line := range s.effectivePeerLines() {
@@ -93,6 +100,7 @@ type fileWriter struct {
 	lines    strings.Builder
 	section  string // a heading that is written before the next line
 	toSupply []string
+	marked   bool // a line sets an option that the other program does not have
 }
 
 func (w *fileWriter) write(line string) {
@@ -107,6 +115,7 @@ func (w *fileWriter) write(line string) {
 // assign writes a value of the option o. The name may have the other program's prefix.
 func (w *fileWriter) assign(name string, o *Option, value string) {
 	if o.show(value) == value {
+		w.marked = w.marked || !slices.Contains(w.set.sharing.Peer, name)
 		w.write(o.fileLine(name, value))
 		return
 	}
@@ -126,9 +135,11 @@ func (w *fileWriter) assign(name string, o *Option, value string) {
 	w.withhold(name, "may contain a secret")
 }
 
+// withoutPassword refuses an address with a second @. The password may then contain an unescaped one, and the rest
+// of it would be kept as the host, path or query.
 func withoutPassword(address string) (public string, ok bool) {
 	parsed, err := url.Parse(address)
-	if err != nil {
+	if err != nil || strings.Count(address, "@") != 1 {
 		return "", false
 	}
 	_, ok = parsed.User.Password()
