@@ -132,6 +132,9 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		config.Polling.Dial = config.Replication.Dial
 	}
 	config.Replication.Routable = config.Routable
+	// These queries have no timeout of their own, so a server that stops answering would hold the deployment forever.
+	ctx, cancel := context.WithTimeout(ctx, check.Patience)
+	defer cancel()
 	verdict := source.Assess(config.Settings, config.Read(ctx, source.ForCheck))
 	var errs []error
 	for _, p := range verdict.Problems {

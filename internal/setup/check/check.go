@@ -35,13 +35,13 @@ type Config struct {
 	HasSetupURL   bool
 }
 
-// patience bounds each side's questions, one dead address of several included.
-const patience = time.Minute
+// Patience bounds each side's questions, one dead address of several included.
+const Patience = time.Minute
 
 // Run checks PostgreSQL and Kafka at the same time and returns everything that it
 // found, the database first.
 func Run(ctx context.Context, c Config) Report {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 	c.Replication.Routable = c.Routable
 	database, cluster := notes{Config: &c, side: "postgresql."}, notes{Config: &c, side: "kafka."}
