@@ -128,6 +128,16 @@ func (s *Setup) CreateOutbox(name replication.Name, layout Layout, sequence stri
 	return statements
 }
 
+// GuessedColumns lists the columns of a new outbox whose type no option determines, each as "NAME as TYPE".
+func (s *Setup) GuessedColumns(layout Layout) (guessed []string) {
+	all := s.columns(layout, "")
+	layout.Integers, layout.Texts = nil, nil
+	for _, c := range all[len(s.columns(layout, "")):] {
+		guessed = append(guessed, c.name+" as "+c.kind.sql)
+	}
+	return guessed
+}
+
 // Relation describes the table of CreateOutbox as the router would see it.
 func (s *Setup) Relation(name replication.Name, layout Layout) *schema.Relation {
 	rel := &schema.Relation{Namespace: name.Schema, Name: name.Table, ReplicaIdentity: 'd'}

@@ -80,6 +80,9 @@ func migration(c *Config, f *Facts) (string, error) {
 	if len(f.outboxes) > 0 {
 		header = existingOutboxHeader
 	}
+	if plan.guesses != "" {
+		header += "-- Note: " + strings.NewReplacer("\n\t", "\n-- ", "\n", "\n-- ", "\r", " ").Replace(plan.guesses) + "\n"
+	}
 	var steps []string
 	for _, step := range plan.Steps {
 		var sql strings.Builder

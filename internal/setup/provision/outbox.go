@@ -127,10 +127,20 @@ func (p *planner) createOutbox(step *Step, t *table) {
 	p.createSchema(step, CreateTable, t.Schema)
 	step.add(CreateTable, "create the outbox "+t.String(), p.Script.CreateOutbox(t.Name, p.Layout, t.Position.Sequence)...)
 	p.createdTables = append(p.createdTables, t.Name)
+	if guessed := p.Script.GuessedColumns(p.Layout); guessed != nil && p.plan.guesses == "" {
+		p.plan.guesses = fmt.Sprintf(guessesNote, strings.Join(guessed, ", "), t.SQL())
+		p.note("%s", p.plan.guesses)
+	}
 	if p.Layout.Headers == "" && !slices.Contains(p.plan.Notes, headersNote) {
 		p.note(headersNote)
 	}
 }
+
+// guessesNote prevents a new environment from sending "7" where an older one, whose migration chose the type, sends 7.
+const guessesNote = "the options name columns without their types, so a new outbox gets %s.\n" +
+	"\tA column's type decides how it appears in records, and a later ADD COLUMN IF NOT EXISTS keeps the guess.\n" +
+	"\tIf you need another type, change it before the first event:\n" +
+	"\tALTER TABLE %s ALTER <column> TYPE <type> USING <column>::<type>"
 
 const headersNote = "to send each event's headers and type, add these lines to the configuration:\n" +
 	"\ttable.field.event.headers=" + ddl.DefaultHeaders + "\n\ttable.fields.additional.placement=type:header:eventType"

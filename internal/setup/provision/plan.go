@@ -89,6 +89,8 @@ type Plan struct {
 	MissingInboxes []replication.Name
 	// Locked lists the tables that a query would have to wait for.
 	Locked []string
+
+	guesses string // the note about the types of a new outbox's columns, which a migration prints too
 }
 
 func (p *Plan) add(step *Step) {
