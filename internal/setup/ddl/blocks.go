@@ -21,6 +21,8 @@ var (
 	tableBlock string
 	//go:embed track.sql
 	trackBlock string
+	//go:embed survey.sql
+	surveyBlock string // part of trackBlock
 	//go:embed adopt.sql
 	adoptBlock string // part of trackBlock
 	//go:embed grants.sql
@@ -63,12 +65,24 @@ func (s *Setup) ReportUnpublished(name replication.Name) string {
 }
 
 func (s *Setup) track(start Start) string {
-	adopt := ""
+	var results, survey, adopt string
 	if start.Adopt {
-		adopt = indent(adoptBlock)
+		results, survey, adopt = indent(surveyResults), indent(surveyBlock), indent(adoptBlock)
 	}
-	return strings.Replace(trackBlock, "$adopt", adopt, 1)
+	return strings.NewReplacer("$survey_results", results, "$survey", survey, "$adopt", adopt).Replace(trackBlock)
 }
+
+// surveyResults declares what surveyBlock finds out for adoptBlock.
+const surveyResults = `lowest bigint;
+highest bigint;      -- every later row has a higher position
+drawn_before bigint; -- from the sequence, before it was moved to highest
+repeated boolean;
+`
+
+// AttachableIndexSQL tells whether an index (a row of pg_index) whose first column is the position can serve as a partition
+// of the index that the setup creates. In a partition without one, PostgreSQL builds it while writers wait.
+const AttachableIndexSQL = `(indnatts = 1 AND NOT indisunique AND indclass[0] IN (SELECT o.oid FROM pg_opclass o JOIN pg_am ON pg_am.oid = opcmethod
+                WHERE opcdefault AND amname = 'btree'))`
 
 // IndexIfSmall returns a statement that indexes the position, or warns that the table is too large to do that while writers wait.
 func (s *Setup) IndexIfSmall(name replication.Name) string {
@@ -127,6 +141,8 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$publications", publications,
 		"$invalidated", dbstate.SlotInvalidatedSQL,
 		"$tracked_column", dbstate.TrackedColumnSQL("target", replication.Literal(progress.DefaultPosition)),
+		"$attachable", AttachableIndexSQL,
+		"$members", dbstate.MembersSQL("ARRAY[target::oid]"),
 		"$usable", dbstate.UsablePositionSQL,
 	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 SET LOCAL client_min_messages = warning;

@@ -2,7 +2,8 @@
 DECLARE
     unindexed regclass[] := ARRAY(SELECT relid FROM (SELECT outbox_name::regclass UNION SELECT relid FROM pg_partition_tree(outbox_name)) t(relid)
         WHERE NOT EXISTS (SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
-            WHERE indrelid = relid AND attname = $attribute AND indisvalid AND indpred IS NULL));
+            WHERE indrelid = relid AND attname = $attribute AND indisvalid AND indpred IS NULL
+                AND (relid = outbox_name::regclass OR $attachable)));
 BEGIN
     IF outbox_name::regclass <> ALL (unindexed) THEN
         NULL;

@@ -4,11 +4,22 @@ DECLARE
     setup record;
     published_for int; -- age in transactions of the oldest publication of the table
     older bigint;
+    advice text;
 BEGIN
     SELECT done, mode = 'replication' AND EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = $name
         AND NOT $invalidated) AS streams
         INTO setup FROM $row stored WHERE fresh;
-    IF FOUND THEN
+    advice := format('To send them, add -snapshot.mode initial to the relay''s first start, or run it later with -resend ''%I <= %s''',
+        $attribute, setup.done);
+    IF NOT FOUND THEN
+        NULL;
+    -- If the script runs in one transaction, it still holds its locks, and writers would wait for the count.
+    ELSIF EXISTS (SELECT FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'relation'
+            AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'AccessExclusiveLock'))
+        AND (SELECT sum(pg_relation_size(member)) FROM $members m) > pg_size_bytes('8 MB')
+    THEN
+        RAISE WARNING 'the existing rows of % will not be sent, unless a slot holds them', outbox_name USING ERRCODE = $unsent, HINT = advice;
+    ELSE
         SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p
             LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = target
             WHERE setup.streams AND $publications AND p.pubinsert AND (r.oid IS NOT NULL OR EXISTS (SELECT FROM pg_publication_tables t
@@ -17,8 +28,6 @@ BEGIN
             INTO older USING setup.done, published_for;
     END IF;
     IF older > 0 THEN
-        RAISE WARNING '% existing rows of % will not be sent', older, outbox_name
-            USING ERRCODE = $unsent, HINT = format('To send them, add -snapshot.mode initial to the relay''s first start, or run it later with -resend ''%I <= %s''',
-                $attribute, setup.done);
+        RAISE WARNING '% existing rows of % will not be sent', older, outbox_name USING ERRCODE = $unsent, HINT = advice;
     END IF;
 END;

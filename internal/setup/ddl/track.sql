@@ -9,7 +9,7 @@ DECLARE
     counter text;
     start_after bigint;
     drawn bigint;
-BEGIN
+$survey_resultsBEGIN
     SELECT * INTO existing FROM $row stored;
     EXIT track WHEN FOUND AND has_column;
     IF NOT existing.fresh AND $tracked_column IS NOT NULL THEN
@@ -26,7 +26,7 @@ BEGIN
         RAISE WARNING 'adding column % to %; %', $attribute, target,
             $hazard;
     END IF;
-    EXECUTE format('LOCK TABLE %s IN %s EXCLUSIVE MODE', target, CASE WHEN has_column THEN 'SHARE ROW' ELSE 'ACCESS' END);
+$survey    EXECUTE format('LOCK TABLE %s IN %s EXCLUSIVE MODE', target, CASE WHEN has_column THEN 'SHARE ROW' ELSE 'ACCESS' END);
     IF NOT has_column THEN
         EXECUTE format('ALTER TABLE %s ADD COLUMN %I bigint NOT NULL DEFAULT 0', target, $attribute);
         IF (SELECT CASE relkind WHEN 'p' THEN current_setting('server_version_num')::int < 170000 ELSE relhassubclass END

@@ -2,11 +2,13 @@ package provision
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -107,8 +109,15 @@ func (f *Facts) completeOutboxes(ctx context.Context, conn *pgx.Conn, c *Config)
 	partitions, err := f.describe(ctx, conn, dbstate.Details{Position: c.Script.Position}, func(r dbstate.Relation) bool {
 		return parentOf[r.OID] != nil
 	})
+	if err != nil || len(partitions) == 0 {
+		return err
+	}
+	var indexed []uint32
+	err = conn.QueryRow(ctx, `SELECT ARRAY(SELECT indrelid FROM pg_catalog.pg_index JOIN pg_catalog.pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+		WHERE indrelid = ANY ($1::oid[]) AND attname = $2 AND indisvalid AND indpred IS NULL AND `+ddl.AttachableIndexSQL+`)`,
+		slices.Collect(maps.Keys(parentOf)), c.Script.Position).Scan(&indexed)
 	for _, partition := range partitions {
-		if t := parentOf[partition.OID]; !partition.Position.Indexed {
+		if t := parentOf[partition.OID]; !slices.Contains(indexed, partition.OID) {
 			t.unindexed = append(t.unindexed, partition)
 		}
 	}
