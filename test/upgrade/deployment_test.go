@@ -41,7 +41,12 @@ func forEachRelease(t *testing.T, test func(*testing.T, release.Version)) {
 }
 
 func forEachReleaseSince(t *testing.T, oldest release.Version, test func(*testing.T, release.Version)) {
-	for _, version := range release.All[slices.Index(release.All, oldest):] {
+	forEachReleaseBetween(t, oldest, release.All[len(release.All)-1], test)
+}
+
+// forEachReleaseBetween is for a scenario to which the later releases add nothing. The test says why.
+func forEachReleaseBetween(t *testing.T, oldest, newest release.Version, test func(*testing.T, release.Version)) {
+	for _, version := range release.All[slices.Index(release.All, oldest) : slices.Index(release.All, newest)+1] {
 		t.Run(string(version), func(t *testing.T) {
 			t.Parallel()
 			test(t, version)

@@ -29,7 +29,8 @@ func TestUpgradeKeepsShardsAndTheirProof(t *testing.T) {
 // Rows committed after the old pruner's last pass can only be deleted if the new pruner accepts the stored proof.
 func TestUpgradeKeepsPrunerProof(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, version release.Version) {
+	// Release 5 stores the pruner's state as release 4 does.
+	forEachReleaseBetween(t, release.First, release.Fourth, func(t *testing.T, version release.Version) {
 		d, old, next := newDeployment(t), released(t, version), current(t)
 		d.createPrunerState(t)
 		relay := d.relay(t, old).Streaming(t)

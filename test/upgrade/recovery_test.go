@@ -48,7 +48,8 @@ func testUpgradeRecoversFromTheOldCheckpoint(t *testing.T, version release.Versi
 
 func TestUpgradeWithRecoveryKeepsPruning(t *testing.T) {
 	t.Parallel()
-	forEachReleaseSince(t, release.Third, testUpgradeWithRecoveryKeepsPruning)
+	// The rollback test covers the upgrade from the newest release.
+	forEachReleaseBetween(t, release.Third, release.Fourth, testUpgradeWithRecoveryKeepsPruning)
 }
 
 func testUpgradeWithRecoveryKeepsPruning(t *testing.T, version release.Version) {
@@ -83,7 +84,8 @@ func (d *deployment) requirePrunedToAnchor(t *testing.T, version programs) {
 // The old relay halts on a sequence that was set back. The new one stays halted until its advice is followed.
 func TestUpgradeKeepsHaltMarker(t *testing.T) {
 	t.Parallel()
-	forEachReleaseSince(t, release.Third, testUpgradeKeepsHaltMarker)
+	// Release 5 stores a halt as release 4 does.
+	forEachReleaseBetween(t, release.Third, release.Fourth, testUpgradeKeepsHaltMarker)
 }
 
 func testUpgradeKeepsHaltMarker(t *testing.T, version release.Version) {

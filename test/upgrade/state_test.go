@@ -23,14 +23,16 @@ func upgradeUnderLoad(t *testing.T, d *deployment, old programs, args ...string)
 
 func TestUpgradeKeepsSlot(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, version release.Version) {
+	// The rollback test covers the upgrade from the newest release.
+	forEachReleaseBetween(t, release.First, release.Fourth, func(t *testing.T, version release.Version) {
 		upgradeUnderLoad(t, newDeployment(t), released(t, version))
 	})
 }
 
 func TestUpgradeKeepsPollingProgress(t *testing.T) {
 	t.Parallel()
-	forEachReleaseSince(t, release.Second, func(t *testing.T, version release.Version) {
+	// The rollback test covers the upgrade from the newest release.
+	forEachReleaseBetween(t, release.Second, release.Fourth, func(t *testing.T, version release.Version) {
 		d, old := newDeployment(t), released(t, version)
 		d.setUpPolling(t, old)
 		upgradeUnderLoad(t, d, old, "-mode=polling")
@@ -40,7 +42,8 @@ func TestUpgradeKeepsPollingProgress(t *testing.T) {
 // The old relay checkpoints a gap for an open transaction, which commits after the upgrade.
 func TestUpgradeKeepsPollingGaps(t *testing.T) {
 	t.Parallel()
-	forEachReleaseSince(t, release.Second, testUpgradeKeepsPollingGaps)
+	// Release 5 stores gaps as release 4 does.
+	forEachReleaseBetween(t, release.Second, release.Fourth, testUpgradeKeepsPollingGaps)
 }
 
 func testUpgradeKeepsPollingGaps(t *testing.T, version release.Version) {
@@ -68,7 +71,8 @@ func testUpgradeKeepsPollingGaps(t *testing.T, version release.Version) {
 
 func TestUpgradeFinishesInterruptedSnapshot(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, version release.Version) {
+	// Release 5 marks a snapshot as release 4 does.
+	forEachReleaseBetween(t, release.First, release.Fourth, func(t *testing.T, version release.Version) {
 		d, old, next := newDeployment(t), released(t, version), current(t)
 		writers := d.startWriters(t)
 		d.brokerDown.Store(true)
