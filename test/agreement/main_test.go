@@ -37,7 +37,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(pgtest.W
 
 // A role's name selects how it authenticates.
 const hba = `local all all trust
-host all scram_a,scram_b,scram_c,scram_d 127.0.0.1/32 scram-sha-256
+host all scram_a,scram_b,scram_c,scram_d,scram_e 127.0.0.1/32 scram-sha-256
 host all elsewhere 127.0.0.1/32 reject
 host all all 127.0.0.1/32 trust
 `

@@ -79,7 +79,8 @@ const iamRole = `DO $$ BEGIN CREATE ROLE rds_iam; EXCEPTION WHEN duplicate_objec
 func loginStates() []state {
 	return []state{
 		{name: "password that clients normalize differently", role: "scram_a", options: []string{"database.password=m²"},
-			exit: 2, refuses: true, says: []string{"password"}, omits: []string{"m²"}, decision: []string{"database.password=pässword"},
+			says: []string{"psql may not"}, omits: []string{"m²"}},
+		{name: "password that clients normalize alike", role: "scram_e", options: []string{"database.password=pässword"}, quiet: true,
 			finally: func(w *world) {
 				if out, code := w.run("", "PGPASSWORD=pässword", "psql", "-X", "-d", w.url("$relay"), "-c", ""); code != 0 {
 					w.t.Errorf("psql cannot log in: %s", out)
@@ -97,7 +98,7 @@ func loginStates() []state {
 				w.require(`SELECT NOT pg_has_role('$relay', 'rds_iam', 'MEMBER')`)
 			}},
 		{name: "existing role without IAM", sql: []string{iamRole, relayRole}, options: []string{"database.auth=aws-iam"},
-			exit: 2, says: []string{"GRANT rds_iam"}, stop: true},
+			says: []string{"warning", "GRANT rds_iam"}, stop: true},
 	}
 }
 

@@ -89,7 +89,7 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 	}
 	p.grantTable(step, t.Name, onTable...)
 	for _, application := range p.Applications {
-		p.admit(step, t, application, insertCommand, "")
+		p.admit(step, t, application, insertCommand, "row-level security rejects the inserts of role "+application)
 		for _, sequence := range t.sequences {
 			p.grant(step, sequenceObject(sequence.Name), required(application, "USAGE"))
 		}

@@ -19,21 +19,21 @@ import (
 // scramIterations is PostgreSQL's default for scram_iterations.
 const scramIterations = 4096
 
-// normalize is what PostgreSQL and libpq do before they hash a password: SASLprep, unless that rejects it.
+// normalize is what pgx, and so the relay, does before it hashes a password: PRECIS, unless that rejects it.
 func normalize(password string) string {
-	if normalized, err := stringprep.SASLprep.Prepare(password); err == nil && normalized != "" && utf8.ValidString(password) {
+	if normalized, err := precis.OpaqueString.String(password); err == nil && !strings.ContainsFunc(password, stringprep.TableA1.Contains) {
 		return normalized
 	}
 	return password
 }
 
-// isAmbiguous reports whether pgx, which follows PRECIS instead of SASLprep, would hash another text than libpq.
+// isAmbiguous reports whether libpq, which follows SASLprep instead of PRECIS, would hash another text than pgx.
 func isAmbiguous(password string) bool {
-	byPGX, err := precis.OpaqueString.String(password)
-	if err != nil || strings.ContainsFunc(password, stringprep.TableA1.Contains) {
-		byPGX = password
+	byLibpq, err := stringprep.SASLprep.Prepare(password)
+	if err != nil || byLibpq == "" || !utf8.ValidString(password) {
+		byLibpq = password
 	}
-	return byPGX != normalize(password)
+	return byLibpq != normalize(password)
 }
 
 // scramVerifier returns what PostgreSQL stores for a password (RFC 5803).

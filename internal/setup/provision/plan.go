@@ -122,7 +122,7 @@ type planner struct {
 // NewPlan compares a database with the configuration. After an error, nothing may be changed.
 func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	p := &planner{Config: c, Facts: f, granted: map[privilege]bool{}, createdSchemas: map[string]bool{}}
-	err := errors.Join(p.checkApplications(), p.checkShards(), p.checkPasswords(), p.chooseOutboxes())
+	err := errors.Join(p.checkApplications(), p.checkShards(), p.chooseOutboxes())
 	if err == nil {
 		err = errors.Join(p.checkNames(), p.checkLayout(), p.checkNamesAreFree())
 	}

@@ -31,8 +31,9 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	case exists && !existing.login:
 		report(repair.SQL(fmt.Errorf("role %s is not allowed to log in", wanted.Name), "ALTER ROLE "+name+" LOGIN"))
 	case exists && wanted.IAM && p.hasIAM && !existing.iam:
-		report(repair.SQL(fmt.Errorf("role %s is not a member of rds_iam, which database.auth=aws-iam needs; its password stops working once it is",
-			wanted.Name), "GRANT rds_iam TO "+name))
+		// Behind a proxy that checks the token itself, the role must keep its password.
+		p.warn("%v", repair.SQL(fmt.Errorf("role %s is not a member of rds_iam, so the RDS endpoint itself rejects its IAM tokens; "+
+			"its password stops working once it is a member", wanted.Name), "GRANT rds_iam TO "+name))
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
@@ -41,6 +42,10 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	default:
 		step.add(CreateRole, "create role "+wanted.Name+" with the configured password", "CREATE ROLE "+name+" LOGIN")
 		step.passwords = append(step.passwords, wanted)
+		if isAmbiguous(wanted.Password) {
+			p.warn("the password of role %s has a character that PostgreSQL's clients normalize in different ways, such as a superscript; "+
+				"the relay and the pruner can log in with it, but psql may not", wanted.Name)
+		}
 	}
 }
 
@@ -57,15 +62,4 @@ func (p *planner) allowReplication(roleName string) {
 	}}
 	step.add(CreateRole, change, sql)
 	p.plan.add(step)
-}
-
-// checkPasswords rejects a password with which a new role could not log in everywhere.
-func (p *planner) checkPasswords() error {
-	for _, wanted := range []Role{p.Relay, p.Pruner} {
-		if _, exists := p.roles[wanted.Name]; !exists && !wanted.IAM && isAmbiguous(wanted.Password) {
-			return fmt.Errorf("the password of role %s has a character that PostgreSQL's clients normalize in different ways, "+
-				"such as a superscript or a no-break space; choose one without it", wanted.Name)
-		}
-	}
-	return nil
 }
