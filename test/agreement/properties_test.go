@@ -244,7 +244,11 @@ type outcome struct {
 }
 
 func (w *world) launch() *proctest.Relay {
-	return proctest.Launch(w.t, procs.Config{Args: w.args, Env: w.env, Dir: w.dir})
+	config := procs.Config{Args: w.args, Env: w.env, Dir: w.dir}
+	if w.bin != "" {
+		config.Path = w.bin + "/outbox-relay"
+	}
+	return proctest.Launch(w.t, config)
 }
 
 // observe waits until the relay exits, is ready and has delivered a new event of each outbox, or

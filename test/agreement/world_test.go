@@ -51,6 +51,7 @@ type state struct {
 	options []string // lines of the configuration file
 	tables  []string // the outboxes; the default is public.outbox
 	admin   string   // the role that runs the first -setup; the default is the superuser
+	bin     string   // the directory of a release's programs; the default is the current ones
 
 	history history
 	pending bool           // an event is written after the history, before the damage
@@ -105,7 +106,7 @@ func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
 		w.tables = []string{"public.outbox"}
 	}
 	w.env = []string{
-		"PATH=" + filepath.Dir(proctest.Build(t, procs.RelayPackage)) + ":" + filepath.Dir(proctest.Build(t, procs.PrunerPackage)) + ":" + os.Getenv("PATH"),
+		w.path(),
 		"ADMIN_URL=" + w.db.DSN,
 		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_REGION=eu-west-1", "AWS_EC2_METADATA_DISABLED=true",
 	}
@@ -137,6 +138,12 @@ func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
 		s.prepare(w)
 	}
 	return w
+}
+
+// path returns the operator's variable PATH.
+func (w *world) path() string {
+	current := filepath.Dir(proctest.Build(w.t, procs.RelayPackage)) + ":" + filepath.Dir(proctest.Build(w.t, procs.PrunerPackage))
+	return "PATH=" + cmp.Or(w.bin, current) + ":" + os.Getenv("PATH")
 }
 
 func (s *state) describe() string {

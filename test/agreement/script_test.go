@@ -1,0 +1,282 @@
+package agreement_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+// step is a part of the operator's script.
+type step string
+
+const (
+	firstSetup           step = "the first -setup"
+	relaying             step = "the relay"
+	pruning              step = "the pruner"
+	setupAsRelay         step = "-setup repeated as the relay's role"
+	setupAsPruner        step = "-setup repeated as the pruner's role"
+	setupAsAdministrator step = "-setup repeated as the administrator"
+)
+
+// A release that has not delivered or pruned within these limits is taken not to work. On a slow machine, that
+// can hide a difference, but cannot invent one: the current programs always get the full timeout.
+const (
+	releasePatience = 15 * time.Second
+	releasePasses   = 4
+)
+
+// behavior is what a script has observed.
+type behavior struct {
+	setups  map[step]exit
+	records map[string]string // of a new event, by outbox; without what differs between events
+	backlog []int             // the delivered events that were written before the relay started
+	pruned  []string          // outboxes
+	logins  map[step][]string // each role, and whether it used TLS
+
+	relayOutput  string
+	prunerOutput string
+}
+
+type exit struct {
+	code   int
+	output string
+}
+
+func (b behavior) delivers() bool { return len(b.records) > 0 }
+
+func (b behavior) prunerRejectsServer() bool { return strings.Contains(b.prunerOutput, "x509: ") }
+
+// repeated leaves out what happens only once.
+func (b behavior) repeated() behavior {
+	setups := map[step]exit{}
+	for at, result := range b.setups {
+		if at != firstSetup {
+			setups[at] = result
+		}
+	}
+	b.setups, b.backlog = setups, nil
+	return b
+}
+
+// script is an operator who, unlike the one of the other tests, follows no advice. Where one of its methods
+// takes a behavior, that is nil for a release, and tells the current programs what to wait for.
+type script struct {
+	*world
+	deployment deployment
+	consumed   map[int]string // records, by event
+}
+
+func (d deployment) newScript(t *testing.T, server *pgserver.Server) *script {
+	if d.role != "" { // the next world on this server needs the same name
+		t.Cleanup(func() { dropRole(t, server, d.role) })
+	}
+	return &script{world: newWorld(t, server, d.state), deployment: d, consumed: map[int]string{}}
+}
+
+func (s *script) useCurrentPrograms() {
+	s.bin = ""
+	s.env[0] = s.path()
+	s.printed.WriteString("from here on, the current programs run\n")
+}
+
+// install is the script for a new environment.
+func (s *script) install(want *behavior) behavior {
+	if !s.empty {
+		s.write("postgres")
+	}
+	if s.checkFirst { // this operator does not begin with -setup
+		return s.operate(want)
+	}
+	first := s.setupAs(cmp.Or(s.admin, "postgres"))
+	if s.deployment.afterSetup != nil {
+		s.deployment.afterSetup(s.world)
+	}
+	b := s.operate(want)
+	b.setups[firstSetup] = first
+	return b
+}
+
+// operate runs the relay and the pruner, and repeats -setup. The administrator comes last, because its
+// -setup could repair what the others would fail on.
+func (s *script) operate(want *behavior) behavior {
+	b := behavior{setups: map[step]exit{}}
+	before := s.written
+	log := s.watchLogins()
+	running := s.launch()
+	b.records = s.probe(running, want)
+	b.relayOutput = loggedErrors(running.Stderr())
+	if b.delivers() && !s.deployment.noPruner {
+		b.pruned, b.prunerOutput = s.prunedTables(want)
+	}
+	b.backlog = s.backlog(before, want, running)
+	b.logins = log.logins()
+	if running.Running() && b.delivers() {
+		running.Stop(s.t)
+	} else if running.Running() {
+		running.Kill(s.t)
+	}
+	fmt.Fprintf(&s.printed, "relay: %s\npruner: %s\n", b.relayOutput, b.prunerOutput)
+	if !b.delivers() && want == nil {
+		return b
+	}
+	s.awaitIdleSlot()
+	b.setups[setupAsRelay] = s.setupAs("")
+	if s.holds(`SELECT to_regrole('$pruner') IS NOT NULL`) {
+		b.setups[setupAsPruner] = s.setupAs("$pruner")
+	}
+	b.setups[setupAsAdministrator] = s.setupAs(cmp.Or(s.admin, "postgres"))
+	return b
+}
+
+// setupAs runs -setup as a role, or through the relay's own connection if that is "".
+func (s *script) setupAs(role string) exit {
+	command := slices.Concat([]string{"outbox-relay"}, s.args, []string{"-setup"})
+	if role != "" {
+		command = slices.Concat(s.deployment.setupEnv, command, []string{"-setup.url", s.url(role)})
+	}
+	out, code := s.run("", command...)
+	fmt.Fprintf(&s.printed, "-setup as %q (exit code %d):\n%s", role, code, out)
+	return exit{code: code, output: out}
+}
+
+// poll waits until done, or for as long as the programs may take.
+func (s *script) poll(want *behavior, done func(context.Context) bool) {
+	patience := timeout
+	if want == nil && !s.deployment.mustWork {
+		patience = releasePatience
+	}
+	err := wait.Poll(wait.Context(s.t, patience), 20*time.Millisecond, func(ctx context.Context) error {
+		if !done(ctx) {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	if err != nil {
+		fmt.Fprintf(&s.printed, "gave up after %s\n", patience)
+	}
+}
+
+// probe writes an event to each outbox once the relay is ready, and returns the records that arrive.
+func (s *script) probe(running *proctest.Relay, want *behavior) map[string]string {
+	records := map[string]string{}
+	var events map[string]int
+	s.poll(want, func(ctx context.Context) bool {
+		if events == nil && isReady(ctx, running) {
+			events = s.writeByTable()
+		}
+		s.consume()
+		for table, n := range events {
+			if record, found := s.consumed[n]; found {
+				records[table] = record
+			}
+		}
+		complete := events != nil && (len(records) == len(events) || (want != nil && len(records) >= len(want.records)))
+		return complete || !running.Running()
+	})
+	return records
+}
+
+func isReady(ctx context.Context, running *proctest.Relay) bool {
+	addr, err := running.WaitAddr(ctx)
+	if err != nil {
+		return false
+	}
+	status, _, err := procs.Get(ctx, addr, "/readyz")
+	return err == nil && status == http.StatusOK
+}
+
+func (s *script) writeByTable() map[string]int {
+	existing := slices.DeleteFunc(slices.Clone(s.tables), func(table string) bool {
+		return !s.holds("SELECT to_regclass('" + table + "') IS NOT NULL")
+	})
+	events := map[string]int{}
+	for i, n := range s.write("postgres") {
+		events[existing[i]] = n
+	}
+	return events
+}
+
+// eventNumber finds the payload in a record's value, with or without an envelope.
+var eventNumber = regexp.MustCompile(`(^|"payload":)("?)(\d+)`)
+
+func (s *script) consume() {
+	for _, record := range s.consumer.PollFetches(nil).Records() { //nolint:staticcheck // a nil context does not wait
+		match := eventNumber.FindSubmatch(record.Value)
+		if match == nil {
+			s.t.Fatalf("unexpected record %q", record.Value)
+		}
+		n, err := strconv.Atoi(string(match[3]))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.consumed[n] = describeRecord(record)
+	}
+}
+
+var eventID = regexp.MustCompile(`^([0-9a-f-]{36}|\d+)$`)
+
+func describeRecord(record *kgo.Record) string {
+	text := fmt.Sprintf("key %s, value %s", record.Key, eventNumber.ReplaceAll(record.Value, []byte("${1}${2}N")))
+	for _, header := range record.Headers {
+		value := header.Value
+		if header.Key == "id" {
+			value = eventID.ReplaceAll(value, []byte("ID"))
+		}
+		text += fmt.Sprintf(", header %s=%s", header.Key, value)
+	}
+	return text
+}
+
+// backlog returns the delivered ones among the first events.
+func (s *script) backlog(events int, want *behavior, running *proctest.Relay) (delivered []int) {
+	s.poll(want, func(context.Context) bool {
+		s.consume()
+		delivered = nil
+		for n := 1; n <= events; n++ {
+			if _, found := s.consumed[n]; found {
+				delivered = append(delivered, n)
+			}
+		}
+		return want == nil || len(without(want.backlog, delivered)) == 0 || !running.Running()
+	})
+	return delivered
+}
+
+// prunedTables returns the outboxes from which the pruner deletes a new event, and its last errors.
+func (s *script) prunedTables(want *behavior) (pruned []string, output string) {
+	result := s.prune() // rows that precede the first pass may lack a proof
+	events := s.writeByTable()
+	deadline := time.Now().Add(timeout)
+	for pass := 1; result.works && len(pruned) < len(events); pass++ {
+		if want == nil && !s.deployment.mustWork && pass > releasePasses {
+			break
+		}
+		if (want != nil && len(pruned) >= len(want.pruned)) || time.Now().After(deadline) {
+			break
+		}
+		s.write("postgres") // the newest row stays
+		result, pruned = s.prune(), nil
+		for table, n := range events {
+			if s.holds(fmt.Sprintf(`SELECT count(*) = 0 FROM %s WHERE payload = '%d'`, table, n)) {
+				pruned = append(pruned, table)
+			}
+		}
+	}
+	slices.Sort(pruned)
+	return pruned, result.cause
+}
