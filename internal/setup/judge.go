@@ -143,8 +143,10 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 			case (!asItself && dependsOnLogin(p.Subject, cause)) || (j.result.Locked != nil && causedByLock(p, cause)):
 			case p.Fails():
 				errs = appendDistinct(errs, &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause})
-			case p.Effect == source.Incomplete || p.Effect == source.Untracked:
+			case p.Effect == source.Incomplete:
 				errs = appendDistinct(errs, daemon.Configuration(cause))
+			case p.Effect == source.Untracked:
+				j.report.Warning(check.Unprotected + cause.Error())
 			case replication.Reason(cause) == repair.ReasonTableUnnamed:
 				j.report.Warning(cause.Error())
 			}

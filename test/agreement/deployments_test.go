@@ -38,6 +38,7 @@ func asDeployments(states []state) (all []deployment) {
 func generateDeployment(seed uint64) deployment {
 	d := deployment{state: generate(seed)}
 	d.name = fmt.Sprintf("seed %d", seed)
+	d.checkFirst = false // without -setup, a release delivers on few of the states
 	role := "$relay"
 	if slices.Contains(d.options, ownPruner) {
 		role = "$pruner"
@@ -111,6 +112,8 @@ func deploymentsOfRelease4() []deployment {
 			noPruner: true},
 		{state: state{name: "published deletes without an identity or a pruner",
 			sql: []string{keylessOutbox, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, createSlot}}, noPruner: true},
+		{state: state{name: "read-only role, and a serial id", sql: []string{serialIDOutbox}, history: relayed,
+			damage: []string{`ALTER ROLE $relay SET default_transaction_read_only = on`}}, noPruner: true},
 		{state: state{name: "inbox that follows the setup", options: []string{"inbox.table=public.inbox"}},
 			afterSetup: func(w *world) { w.exec(inbox) }},
 		{state: state{name: "PGPASSWORD of the administrator", role: "scram_d", sql: []string{relayRole + " PASSWORD 'secret'"},

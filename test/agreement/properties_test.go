@@ -99,7 +99,7 @@ func (w *world) firstSetup() bool {
 	w.expect(out)
 	switch {
 	case w.stop:
-	case code == 0:
+	case isComplete(out, code):
 		w.verifySetup()
 	case w.decision != nil:
 		if out, code = w.setup(w.admin); code != 0 {
@@ -109,8 +109,11 @@ func (w *world) firstSetup() bool {
 	default:
 		w.runPrintedSQL(out)
 	}
-	return code == 0
+	return isComplete(out, code)
 }
+
+// isComplete reports whether -setup leaves the operator nothing to repair for the relay.
+func isComplete(out string, code int) bool { return code == 0 && !strings.Contains(out, unprotected) }
 
 // expect applies a named state's expectations to the output of its first command.
 func (w *world) expect(out string) {
@@ -375,12 +378,12 @@ func (w *world) runPrintedSetup(command string) (promised bool) {
 	fmt.Fprintf(&w.printed, "%s (exit code %d):\n%s", command, code, out)
 	words := w.words(command)
 	w.args = words[1:slices.Index(words, "-setup")]
-	if code == 0 {
+	if isComplete(out, code) {
 		w.verifySetup()
 	} else {
 		w.runPrintedSQL(out)
 	}
-	return code == 0
+	return isComplete(out, code)
 }
 
 func (w *world) words(command string) []string {

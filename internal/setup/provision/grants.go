@@ -91,7 +91,7 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 	for _, application := range p.Applications {
 		p.admit(step, t, application, insertCommand, "row-level security rejects the inserts of role "+application)
 		for _, sequence := range t.sequences {
-			p.grant(step, sequenceObject(sequence.Name), required(application, "USAGE"))
+			p.grant(step, sequenceObject(sequence.Name), need{application, "USAGE", "role " + application + " cannot insert rows that draw from a sequence"})
 		}
 	}
 	switch {

@@ -245,8 +245,12 @@ func (p *planner) planProgress() {
 	p.plan.add(step)
 }
 
-// checkProgressAccess reports what keeps the relay from its progress once no grant is left to make.
+// checkProgressAccess reports what keeps the relay from its progress once no grant is left to make. A relay
+// that need not poll first may be able to stream without its progress, so that case is left to the rules of startup.
 func (p *planner) checkProgressAccess() {
+	if p.streams() && (p.slot.State == dbstate.SlotUsable || !p.tracked) {
+		return
+	}
 	if p.progressProblem != nil && !p.relayIsBlind && !p.grantsOn(p.Script.Progress, p.Relay.Name) {
 		p.addProblem(p.progressProblem)
 	}
