@@ -35,14 +35,8 @@ func (f *filter) load(rows []progress.Row) {
 }
 
 // loadPartitions looks up the partitions of the tables that have a progress row.
-func (f *filter) loadPartitions(ctx context.Context, conn *pgx.Conn) error {
-	outboxes, err := dbstate.Resolve(ctx, conn, slices.Collect(maps.Keys(f.rows)))
-	f.outboxOf = make(map[uint32]uint32)
-	for outbox, members := range outboxes {
-		for _, member := range members {
-			f.outboxOf[member.OID] = outbox
-		}
-	}
+func (f *filter) loadPartitions(ctx context.Context, conn *pgx.Conn, slot string) (err error) {
+	f.outboxOf, err = dbstate.PartitionsInSlot(ctx, conn, slices.Collect(maps.Keys(f.rows)), slot)
 	return err
 }
 

@@ -143,7 +143,8 @@ func (s *Session) begin(ctx context.Context) error {
 	if err == nil {
 		s.filter.load(rows)
 		if !s.Past(s.stream.Start.Confirmed) {
-			if err := s.onCatalog(ctx, func(ctx context.Context) error { return s.filter.loadPartitions(ctx, s.link.conn) }); err != nil {
+			err := s.onCatalog(ctx, func(ctx context.Context) error { return s.filter.loadPartitions(ctx, s.link.conn, s.cfg.Name) })
+			if err != nil {
 				return err
 			}
 		}
