@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"slices"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -23,7 +24,7 @@ func (h *Handler) asOutbox(rel *schema.Relation) (*schema.Relation, error) {
 	p, known := h.catalog.parentOf(rel.OID)
 	if !known && h.cfg.Routable(rel) == nil {
 		var err error
-		if p.oid, p.name, err = h.feed.Parent(rel.OID); err != nil {
+		if p, err = h.lookUpParent(rel); err != nil {
 			return nil, err
 		}
 	}
@@ -33,6 +34,32 @@ func (h *Handler) asOutbox(rel *schema.Relation) (*schema.Relation, error) {
 	outbox := *rel
 	outbox.OID, outbox.Namespace, outbox.Name, outbox.Columns = p.oid, p.name.Schema, p.name.Table, slices.Clone(rel.Columns)
 	return &outbox, nil
+}
+
+// lookUpParent needs a new connection, which a full server rejects. Ending the session would then stop delivery
+// until there is room, so it waits for the next sample of the watcher, which keeps its connection.
+func (h *Handler) lookUpParent(rel *schema.Relation) (p parent, err error) {
+	row := unlistedRow{rel: rel, arrived: time.Now(), mode: UnlistedWarn}
+	h.writer.Flush()
+	if p.oid, p.name, err = h.feed.Parent(rel.OID); err == nil {
+		return p, nil
+	}
+	h.catalog.setWaiting(&row)
+	defer h.catalog.setWaiting(nil)
+	for {
+		if current, _ := h.catalog.classify(row); current {
+			p, _ = h.catalog.parentOf(rel.OID)
+			return p, nil
+		}
+		select {
+		case <-h.feed.Stopping:
+			return parent{}, err
+		default:
+		}
+		if err := h.feed.Wait(h.catalog.changed, h); err != nil {
+			return parent{}, err
+		}
+	}
 }
 
 // adopted reports whether a table that was bound as unlisted is now the child of an outbox.
