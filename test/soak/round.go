@@ -46,6 +46,8 @@ type round struct {
 	ignoreMemory bool
 	unconfirmed  atomic.Bool // a relay has ended with the code that announces repeats
 
+	databaseLink sync.Mutex // held during a fault of that link; see addStandby
+
 	mu       sync.Mutex
 	began    time.Time
 	notes    []string // for the log of a failed round
@@ -239,6 +241,10 @@ func (r *round) suffer(ctx context.Context) error {
 // happen makes one fault.
 func (r *round) happen(ctx context.Context, f fault) {
 	pause(ctx, f.at)
+	if f.kind.usesDatabaseLink() {
+		r.databaseLink.Lock()
+		defer r.databaseLink.Unlock()
+	}
 	if ctx.Err() != nil {
 		return
 	}

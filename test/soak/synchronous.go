@@ -14,11 +14,10 @@ import (
 )
 
 // synchronousKinds make commits wait for a standby server. Their events are then in the WAL, but must not be in Kafka.
-// The relay learns of the new setting through a query, and sends events if that is slow. So these kinds need a good link.
 func synchronousKinds() []*kind {
 	return []*kind{
-		{name: "synchronous-standby-absent", uses: slices.Concat(database, databaseLink), weight: 4, late: true, synchronous: true, do: stallCommits},
-		{name: "synchronous-failover", alone: true, uses: slices.Concat(database, catalog, databaseLink),
+		{name: "synchronous-standby-absent", uses: database, weight: 4, late: true, synchronous: true, do: stallCommits},
+		{name: "synchronous-failover", alone: true, uses: append(append([]string{}, database...), catalog...),
 			weight: 4, late: true, synchronous: true, do: failOverSynchronously},
 	}
 }
@@ -29,9 +28,26 @@ func (s *stand) requireStandby(ctx context.Context, name string) error {
 	return s.postgres.Exec(ctx, `ALTER SYSTEM SET synchronous_standby_names = '`+name+`'`, `SELECT pg_reload_conf()`)
 }
 
+// learnStandby is how long a relay may need to notice the first synchronous standby while events flow.
+const learnStandby = 1500 * time.Millisecond
+
+// addStandby keeps the link to PostgreSQL good until the relay knows of the standby. A relay that knows of none
+// sends events if its check is slow, as documented. Afterwards, it must hold them whatever happens to the link.
+func (r *round) addStandby(ctx context.Context) error {
+	r.databaseLink.Lock()
+	defer r.databaseLink.Unlock()
+	err := r.stand.requireStandby(ctx, synchronousName)
+	if r.plan.has((*kind).usesDatabaseLink) {
+		pause(ctx, learnStandby)
+	}
+	return err
+}
+
+func (k *kind) usesDatabaseLink() bool { return slices.Equal(k.uses, databaseLink) }
+
 // stallCommits requires a standby that does not exist, and looks for invisible events before it releases the commits.
 func stallCommits(ctx context.Context, r *round, f fault) (err error) {
-	if err := r.stand.requireStandby(ctx, synchronousName); err != nil {
+	if err := r.addStandby(ctx); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.stand.requireStandby(context.WithoutCancel(ctx), "")) }()
@@ -78,7 +94,7 @@ func failOverSynchronously(ctx context.Context, r *round, f fault) (err error) {
 
 // synchronize returns when the standby has every transaction that is visible, now and later.
 func (r *round) synchronize(ctx context.Context, standby *pgserver.Server) error {
-	if err := r.stand.requireStandby(ctx, synchronousName); err != nil {
+	if err := r.addStandby(ctx); err != nil {
 		return err
 	}
 	err := wait.Poll(ctx, 20*time.Millisecond, func(ctx context.Context) error {
