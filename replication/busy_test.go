@@ -2,8 +2,10 @@ package replication_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -184,5 +186,59 @@ func TestHeldTransactionDoesNotDelayAShutdown(t *testing.T) {
 	r.stream.Close() //nolint:errcheck // the server may have closed it
 	if err := <-stopped; err != nil {
 		t.Error(err)
+	}
+}
+
+// announcements returns an observer that looks up each table, and remembers whether its column note is NOT NULL.
+func announcements(t *testing.T, r *busyRig, notNull *atomic.Bool) describing {
+	return describing{r.h, func(rel *schema.Relation) error {
+		err := r.stream.Describe(t.Context(), rel)
+		notNull.Store(rel.Columns[rel.Index("note")].NotNull)
+		return err
+	}}
+}
+
+// Autovacuum makes PostgreSQL announce a busy table again about once a minute.
+func TestUnchangedTableNeedsNoLookupWhileSQLIsBlocked(t *testing.T) {
+	t.Parallel()
+	const dropNotNull = `ALTER TABLE outbox ALTER note DROP NOT NULL`
+	for name, test := range map[string]struct {
+		change, note  string
+		held, notNull bool
+	}{
+		"analyzed":             {change: `ANALYZE outbox`, note: `'a'`, notNull: true},
+		"constraint dropped":   {change: dropNotNull, note: `'a'`},
+		"row that violates it": {change: dropNotNull, note: `NULL`, held: true},
+		"column added":         {change: `ALTER TABLE outbox ADD extra int`, note: `'a'`, held: true, notNull: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newBusyRig(t, pgtest.NewDB(t), 0)
+			r.db.Exec(t, `ALTER TABLE outbox ADD note text NOT NULL`)
+			var notNull atomic.Bool
+			done, id := runUntilCleanup(t, r.stream, announcements(t, r, &notNull)), 0
+			insert := func(note string) string {
+				id++
+				r.db.Exec(t, fmt.Sprintf(`INSERT INTO outbox (id, note) VALUES (%d, %s)`, id, note))
+				return fmt.Sprint(id)
+			}
+			r.h.wantRows(t, done, insert(`'a'`))
+			r.block(t)
+			r.db.Exec(t, test.change)
+			row := insert(test.note)
+			if test.held {
+				awaitReport(t, &r.h.holding, "cannot look up the columns")
+				r.h.wantNoRow(t)
+				r.proxy.Heal()
+			}
+			r.h.wantRows(t, done, row)
+			r.proxy.Heal()
+			wait.Until(t, testTimeout, "the description is current", func(context.Context) error {
+				if r.h.wantRows(t, done, insert(`'a'`)); notNull.Load() != test.notNull {
+					return errors.New("it is outdated")
+				}
+				return nil
+			})
+		})
 	}
 }

@@ -31,11 +31,14 @@ type Decoder struct {
 	begin     Begin
 	sent      uint64 // when the server sent the message, microseconds since 2000; 0 if that is not known
 	open      bool   // between Begin and Commit
+
+	sqlBlocked bool // set by the Stream: its last visibility check failed or was not answered
 }
 
 type knownRelation struct {
 	schema.Relation
-	wanted bool
+	wanted    bool
+	postponed *knownRelation // a later announcement that the Handler has not seen, or nil
 }
 
 // InTransaction reports whether a Begin has been seen and its Commit has not.
@@ -186,6 +189,13 @@ func (d *Decoder) relation(c *cursor, h Handler) error {
 	if c.err != nil {
 		return c.err
 	}
+	if d.postpone(rel) {
+		return nil
+	}
+	return d.announce(rel, h)
+}
+
+func (d *Decoder) announce(rel *knownRelation, h Handler) error {
 	wanted, err := h.Relation(&rel.Relation)
 	rel.wanted = wanted
 	if d.relations == nil {
@@ -217,6 +227,9 @@ func (d *Decoder) insert(c *cursor, h Handler) error {
 		return fmt.Errorf("insert into %s carries tuple %q, not 'N'", rel.String(), part)
 	}
 	if d.values, err = d.lastTuple(c, rel, d.values); err != nil {
+		return err
+	}
+	if rel, err = d.catchUp(rel, h); err != nil || !rel.wanted {
 		return err
 	}
 	return byHandler(h.Insert(&rel.Relation, d.values))
@@ -311,6 +324,9 @@ func (d *Decoder) update(c *cursor, h Handler) error {
 		return fmt.Errorf("update of %s carries tuple %q, not 'N'", rel.String(), part)
 	}
 	if d.values, err = d.lastTuple(c, rel, d.values); err != nil {
+		return err
+	}
+	if rel, err = d.catchUp(rel, h); err != nil || !rel.wanted {
 		return err
 	}
 	return byHandler(h.Update(&rel.Relation, before, full, d.values))

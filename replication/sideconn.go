@@ -19,6 +19,7 @@ type sideConn struct {
 	cancel context.CancelFunc
 	result chan func() // receives the last step of the running query; nil if there is none
 	began  time.Time   // when that query began
+	late   bool        // awaitOnce has waited for it in vain
 
 	// These belong to the goroutine of the running query.
 	conn       pgsession.Persistent
@@ -39,7 +40,7 @@ func newSideConn(conn *pgx.Conn, dial pgsession.Dialer, server serverState) *sid
 // startQuery must be called only while no query runs. The reader calls finish later, from collect or await.
 func startQuery[T any](c *sideConn, query func(context.Context, *pgx.Conn) (T, error), finish func(T, error)) {
 	result := make(chan func(), 1)
-	c.result, c.began = result, time.Now()
+	c.result, c.began, c.late = result, time.Now(), false
 	go func() {
 		var value T
 		err := c.conn.Do(c.ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
@@ -72,6 +73,15 @@ func (c *sideConn) await(ctx context.Context, timeout time.Duration) (free bool)
 		finish()
 	case <-ctx.Done():
 	case <-time.After(timeout):
+	}
+	return c.collect()
+}
+
+// awaitOnce is await, but waits for each query only once. The query's age does not count: a probe that a network
+// outage has delayed is answered just when the delayed events arrive, and they must not pass unchecked.
+func (c *sideConn) awaitOnce(ctx context.Context, deadline time.Time) (free bool) {
+	if !c.late {
+		c.late = !c.await(ctx, time.Until(deadline))
 	}
 	return c.collect()
 }

@@ -27,8 +27,8 @@ const (
 	ownStandbyWait = 100 * time.Millisecond
 	// stateLifetime is how long checks go on without reading it at all.
 	stateLifetime = time.Second
-	// responseWait is how long the reader waits for a query before it treats the check as failed. The query
-	// goes on, and later transactions do not wait for it again.
+	// responseWait is how long the reader waits for a check, and for a query ahead of it, before it treats the
+	// check as failed. The query goes on, and later transactions do not wait for it again.
 	responseWait = 400 * time.Millisecond
 	// snapshotLifetime keeps transaction ids from wrapping around while a snapshot is in use.
 	snapshotLifetime = time.Minute
@@ -88,6 +88,7 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 	committed, began := time.UnixMicro(int64(t.Time)+postgresEpoch), time.Now()
 	for !s.gate.snapshot.Ended(t.XID) {
 		err := s.takeSnapshot(ctx, time.Since(began) < quickCheckTime)
+		s.dec.sqlBlocked = err != nil
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -130,25 +131,21 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 
 // takeSnapshot replaces the snapshot, unless it returns an error. A snapshot that arrives after errUnanswered is still used.
 func (s *Stream) takeSnapshot(ctx context.Context, quick bool) error {
-	g := &s.gate
-	if !s.sql.collect() && !s.awaitResponse(ctx) { // to an earlier query
+	g, deadline := &s.gate, time.Now().Add(responseWait)
+	if !s.sql.collect() && !s.sql.awaitOnce(ctx, deadline) { // to an earlier query
 		return errUnanswered
 	}
 	if g.err != nil && time.Since(g.checkedAt) < retryInterval {
 		return g.err
 	}
 	s.startCheck(quick && time.Since(s.server.clock.local) < stateLifetime)
-	if !s.awaitResponse(ctx) {
+	if !s.sql.awaitOnce(ctx, deadline) {
 		return errUnanswered
 	}
 	if g.err == nil && g.unchecked && !s.server.standbys.Include(s.application) {
 		s.reportUnchecked(nil)
 	}
 	return g.err
-}
-
-func (s *Stream) awaitResponse(ctx context.Context) bool {
-	return s.sql.await(ctx, responseWait-time.Since(s.sql.began))
 }
 
 // startCheck requests a snapshot. A quick check saves the server some work, but is possible only on a
