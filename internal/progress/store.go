@@ -85,6 +85,7 @@ type State struct {
 	Table    string          `json:"table,omitempty"`
 	Verified cursor.Horizon  `json:"verified"`
 	Head     cursor.Head     `json:"head,omitzero"`
+	Descent  cursor.Descent  `json:"descent,omitzero"`
 	Activity cursor.Activity `json:"activity"`
 	Backlog  []Sighting      `json:"backlog,omitempty"`
 	// Unchecked is a recovery that started while the table was locked. Polling must call Store.Resume before it reads.

@@ -40,10 +40,47 @@ func (s Store) VerifyDescribed(ctx context.Context, conn *pgx.Conn, oid uint32, 
 	if err == nil && earlier && seen.Definition != t.Definition {
 		return s.Verify(ctx, conn, oid)
 	}
-	if reset == nil {
+	if err != nil {
 		return "", err
 	}
-	return reset.Reason, nil
+	if reset != nil {
+		return reset.Reason, nil
+	}
+	return rows[i].verifyDescent(ctx, conn, t, seen)
+}
+
+// verifyDescent keeps rows that reuse a position from counting as delivered before a poller has searched for them.
+// A stream delivers such rows anyway.
+func (row *Row) verifyDescent(ctx context.Context, conn *pgx.Conn, t *cursor.Table, seen *cursor.Observation) (reason string, _ error) {
+	if row.Mode != string(Polls) {
+		return "", nil
+	}
+	step, err := t.Descend(ctx, conn, &row.Cursor, row.Descent(t, seen))
+	switch {
+	case err != nil:
+		return "", err
+	case step.Reset != nil:
+		return step.Reset.Reason, nil
+	case step.Rest.Pending():
+		return "the newest rows were deleted, and the positions below them have not all been checked for reuse", nil
+	}
+	return "", nil
+}
+
+// Descent returns the search that remains to be done after Check has made an observation.
+func (row *Row) Descent(t *cursor.Table, seen *cursor.Observation) cursor.Descent {
+	stored := row.State.Descent
+	stored.Since = row.horizon(stored.Since, t, seen)
+	return stored.Join(seen.Descent(&row.Cursor, row.horizon(row.State.Verified, t, seen)))
+}
+
+// horizon returns a stored horizon, or a substitute if its transaction ids are those of another server.
+func (row *Row) horizon(stored cursor.Horizon, t *cursor.Table, seen *cursor.Observation) cursor.Horizon {
+	if row.State.Origin != t.Origin || stored.Next > seen.Now.Next {
+		// Delivered rows were committed before the progress row recorded them.
+		return seen.After(row.XID)
+	}
+	return stored
 }
 
 // Check observes a table and compares it with the row. The Reset is nil if they fit.
@@ -52,12 +89,7 @@ func (row *Row) Check(ctx context.Context, conn *pgx.Conn, t *cursor.Table) (*cu
 	if err != nil {
 		return nil, nil, err
 	}
-	verified := row.State.Verified
-	if row.State.Origin != t.Origin || verified.Next > o.Now.Next {
-		// Delivered rows were committed before the progress row recorded them.
-		verified = o.After(row.XID)
-	}
-	reset, err := t.Check(ctx, conn, &row.Cursor, verified, o)
+	reset, err := t.Check(ctx, conn, &row.Cursor, row.horizon(row.State.Verified, t, o), o)
 	if err == nil && reset == nil && row.State.Origin == t.Origin {
 		reset, err = t.CheckHead(ctx, conn, row.State.Head, row.Done)
 	}

@@ -73,7 +73,11 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	if err != nil {
 		return err
 	}
-	if valid, err := s.validate(ctx, o, seen, h); !valid {
+	valid, err := s.validate(ctx, o, seen, h)
+	if valid {
+		valid, err = s.continueDescent(ctx, o, seen, h)
+	}
+	if !valid {
 		o.auditDue = true
 		return err
 	}
@@ -85,7 +89,7 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 	if err != nil {
 		return err
 	}
-	if caughtUp { // until then, pruned rows would count as evidence that events were deleted
+	if caughtUp && !o.descent.rest.Pending() { // until then, pruned rows would count as evidence that events were deleted
 		s.reportVanished(o, seen.Last, activity)
 	}
 	o.stale = o.stale || head != o.head.current || baseline != o.vanished.baseline
@@ -121,10 +125,15 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *cursor.Observati
 	if reset != nil {
 		return false, s.handleReset(ctx, o, reset, seen)
 	}
+	if err := s.notePruned(o, seen, h); err != nil {
+		return false, err
+	}
+	if valid, err := s.beginDescent(ctx, o, seen, h); !valid {
+		return false, err
+	}
 	o.verified = seen.Now
 	o.ages.sample(max(seen.Highest, o.read.Done), &o.acked, time.Now())
-	err = s.notePruned(o, seen, h)
-	return err == nil, err
+	return true, nil
 }
 
 func (s *Source) findReset(ctx context.Context, o *outbox, seen *cursor.Observation) (reset *cursor.Reset, err error) {
@@ -143,13 +152,20 @@ func (s *Source) notePruned(o *outbox, seen *cursor.Observation, h replication.H
 	if s.handover.lsn != 0 { // the stream recognizes later commits only by their covered positions
 		return nil
 	}
-	for _, r := range seen.Pruned(&o.read) {
+	if err := s.watchPruned(o, seen.Pruned(&o.read), h); err != nil {
+		return err
+	}
+	return s.vacate(o, seen.Vacant(&o.read), h)
+}
+
+func (s *Source) watchPruned(o *outbox, positions cursor.Ranges, h replication.Handler) error {
+	for _, r := range positions {
 		o.vanished.rowsPruned(r.Len())
 		if err := s.note(entry{of: o, from: r.Lo, at: r.Hi, kind: pruned}, h); err != nil {
 			return err
 		}
 	}
-	return s.vacate(o, seen.Vacant(&o.read), h)
+	return nil
 }
 
 // searchVacant continues notePruned beyond the positions that the observation has examined, by one

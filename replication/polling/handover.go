@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +65,9 @@ func (s *Source) prepareHandover(ctx context.Context) (err error) {
 	}
 	h.checkedAt = time.Now()
 	if h.lsn == 0 {
+		if slices.ContainsFunc(s.outboxes, (*outbox).awaitsDescent) {
+			return nil
+		}
 		if h.lsn, err = pinnedsql.CurrentLSN(ctx, s.conn); err != nil {
 			return err
 		}
@@ -133,8 +137,15 @@ func (s *Source) checkNumbering(ctx context.Context, o *outbox) error {
 	if err == nil && reset == nil {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, o.head.current, o.acked.Done)
 	}
-	if err == nil && reset != nil {
+	if err != nil {
+		return err
+	}
+	if reset != nil {
 		return pinnedsql.Changed(errors.New(reset.Reason))
+	}
+	step, err := o.numbered.Descend(ctx, s.conn, &o.acked, seen.Descent(&o.acked, o.verified))
+	if err == nil && (step.Reset != nil || step.Rest.Pending()) {
+		return errPrunedDuringSwitch(o)
 	}
 	return err
 }

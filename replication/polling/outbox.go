@@ -53,6 +53,7 @@ type outbox struct {
 	changes    changes
 	unnumbered unnumbered
 	head       headWatch
+	descent    descent
 	tracker    gapTracker
 	sweep      sweep
 	ages       ages
@@ -67,6 +68,7 @@ func (o *outbox) state() progress.State {
 		Table:       o.numbered.Name.String(),
 		Verified:    o.verified,
 		Head:        o.head.current,
+		Descent:     o.descent.stored,
 		Activity:    o.vanished.baseline,
 		Backlog:     o.ages.summary(),
 		Snapshotted: o.snapshotted && o.begun,

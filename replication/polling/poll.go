@@ -63,7 +63,7 @@ func (s *Source) visit(ctx, stop context.Context, o *outbox, h replication.Handl
 		return late, err
 	}
 	// The stream will not deliver a late row that was committed before the switch was requested.
-	s.interrupted = s.interrupted || s.handover.final && !o.swept()
+	s.interrupted = s.interrupted || s.handover.final && (!o.swept() || o.descent.rest.Pending())
 	if o.idle() {
 		o.ages.drained(o.changes.readAt)
 		o.streak = 0

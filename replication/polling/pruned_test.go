@@ -68,7 +68,7 @@ func TestDeliveryDoesNotWaitForPrunedRows(t *testing.T) {
 		buffers := map[string]int64{}
 		db.Exec(t, `DELETE FROM outbox WHERE position > 1`)
 		buffers["only the oldest row is left"] = measure()
-		db.Exec(t, `DELETE FROM outbox WHERE position = 1`)
+		db.Exec(t, `DELETE FROM outbox WHERE position = 1; UPDATE outbox_relay SET skipped = '{}'`) // the last run has noticed some
 		buffers["the relay has yet to notice the pruned rows"] = measure()
 		markPruned(t, db, last)
 		buffers["the relay watches the pruned positions"] = measure()
@@ -105,4 +105,60 @@ func TestResetIsNoticedFarBelowTheCursor(t *testing.T) {
 	db := deliveredDB(t, 20_000)
 	db.Exec(t, `TRUNCATE outbox RESTART IDENTITY; INSERT INTO outbox VALUES ('a'), ('b'); SELECT setval('outbox_position_seq', 30000)`)
 	rows(startRelay(t, db)).want(t, "a", "b")
+}
+
+// keepOldestSQL deletes far more of the newest rows than one observation examines, and keeps those up to 5.
+const keepOldestSQL = `DELETE FROM outbox WHERE position > 5;`
+
+func TestResetIsNoticedAboveTheRowsThatWereKept(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]bool{"in one session": false, "after a restart": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := deliveredDB(t, 150_000)
+			db.Exec(t, keepOldestSQL+`SELECT setval('outbox_position_seq', 12000); INSERT INTO outbox VALUES ('a'), ('b');
+				SELECT setval('outbox_position_seq', 150000)`)
+			wantDistrusted(t, db)
+			if interrupt { // the anchor moves before the search has reached the new rows
+				sendOne(t, db)
+				wantDistrusted(t, db)
+			}
+			rows(startRelay(t, db)).want(t, "a", "b")
+		})
+	}
+}
+
+func TestSlowCommitFarBelowTheAnchorIsSent(t *testing.T) {
+	t.Parallel()
+	const last = 50_000
+	for name, highest := range map[string]int{"newest rows pruned": last, "anchor kept": last - 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := deliveredDB(t, last)
+			db.Exec(t, fmt.Sprintf(`DELETE FROM outbox WHERE position BETWEEN 6 AND %d`, highest))
+			slow := db.Connect(t)
+			execute(t, slow, `BEGIN; INSERT INTO outbox VALUES ('a', 6), ('b', 7)`)
+			db.Exec(t, `INSERT INTO outbox VALUES ('later')`)
+			r := startRelay(t, db)
+			rows(r).want(t, "later")
+			await(t, db, fmt.Sprintf(`SELECT skipped @> int8range(6, %d) FROM outbox_relay`, highest))
+			execute(t, slow, `COMMIT`)
+			rows(r).want(t, "a", "b")
+		})
+	}
+}
+
+func TestSwitchFollowsTheSearchForTheRowsThatWereKept(t *testing.T) {
+	t.Parallel()
+	db := deliveredDB(t, 50_000)
+	db.Exec(t, keepOldestSQL)
+	r := startRelay(t, db)
+	r.source.HandOver()
+	<-r.done
+	r.end(t, true)
+	wantMode(t, db, polling.Streams)
+	if len(rows(r).rows) != 0 {
+		t.Errorf("%d rows were sent again", len(rows(r).rows))
+	}
+	await(t, db, `SELECT skipped @> int8range(6, 50000) FROM outbox_relay`)
 }

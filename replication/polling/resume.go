@@ -40,8 +40,11 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	var reset *cursor.Reset
 	started := time.Now()
 	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
-		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil || reset != nil {
+		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil {
 			return err
+		}
+		if o.addDescent(row.Descent(o.numbered, seen)); reset != nil {
+			return nil
 		}
 		o.changes.readAt = started
 		o.verified, o.changes.last, o.changes.moved = seen.Now, seen.Last, seen.Highest != 0
@@ -51,7 +54,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 			return err
 		}
 		o.head.current = cmp.Or(o.head.current, seen.Head(&o.acked))
-		o.auditDue = seen.Last != row.Done || !o.vanished.settled() || seen.Unexamined(&o.acked).Len() > 0
+		o.auditDue = seen.Last != row.Done || !o.vanished.settled() || seen.Unexamined(&o.acked).Len() > 0 || o.descent.rest.Pending()
 		return s.warnAboutOlderRows(ctx, o, row)
 	})
 	if err != nil {
@@ -131,6 +134,9 @@ func (s *Source) handleReset(ctx context.Context, o *outbox, reset *cursor.Reset
 	o.read, o.verified = o.acked.Clone(), seen.Now
 	o.tracker, o.sweep, o.ages = gapTracker{}, sweep{}, ages{}
 	o.head = headWatch{current: seen.Head(&o.read)}
+	if reset.Resume < o.descent.stored.From { // the rows that are read again would look like another reset
+		o.descent.rest.From, o.descent.stored.From = min(o.descent.rest.From, reset.Resume), reset.Resume
+	}
 	err := pinnedsql.Pinned(ctx, s.conn, func(ctx context.Context) error {
 		activity, err := o.numbered.Activity(ctx, s.conn)
 		if err != nil {
