@@ -140,13 +140,18 @@ func (d *Database) checkIDsSearchable(ctx context.Context, t *sourceTable) error
 	if idLiterals[column.TypeOID] == nil {
 		return ErrIDsNotSearchable
 	}
-	sample := fmt.Sprintf("%[1]s = ANY (ARRAY(SELECT %[1]s FROM %[2]s ORDER BY 1 LIMIT 10))", replication.Quote(column.Name), t.from)
-	searchable := true
+	// The scan omits the rows of other shards, so a sample of those would prove nothing.
+	sample := fmt.Sprintf("%[1]s = ANY (ARRAY(SELECT %[1]s FROM %[2]s LIMIT 10))",
+		replication.Quote(column.Name), t.from+replication.Selection{OrderBy: "1"}.SQL(t.shard))
+	empty, routed, differs := true, false, false
 	err := d.scanTable(ctx, t, replication.Selection{Where: sample}, func(row *Row) error {
-		searchable = searchable && (row.Record == nil || bytes.Equal(bytes.Trim(row.Record.ID(), `"`), bytes.Trim(row.ID, `"`)))
+		if empty = false; row.Record != nil {
+			routed = true
+			differs = differs || !bytes.Equal(bytes.Trim(row.Record.ID(), `"`), bytes.Trim(row.ID, `"`))
+		}
 		return nil
 	})
-	if err == nil && !searchable {
+	if err == nil && (differs || !empty && !routed) {
 		return ErrIDsNotSearchable
 	}
 	return err

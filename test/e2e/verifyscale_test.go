@@ -227,7 +227,7 @@ func TestRedriveFindsRowsByAnyKindOfID(t *testing.T) {
 		{kind: "text", id: `it's "a\b"`},
 		{kind: "bigint", id: "-9000000000"},
 		{kind: "bytea", id: `\x00ff`},
-		{kind: "text", id: "replaced", options: "-table.fields.additional.placement=type:header:id"},
+		{kind: "text", id: "wrapped", options: "-header.converter=json"},
 	} {
 		in.Exec(`DELETE FROM outbox; ALTER TABLE outbox ALTER id DROP DEFAULT, ALTER id TYPE ` + tc.kind + ` USING NULL`)
 		in.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
@@ -235,6 +235,15 @@ func TestRedriveFindsRowsByAnyKindOfID(t *testing.T) {
 		in.deliver(strings.Fields(tc.options)...)
 		in.run(redrive+" "+tc.options, 0, "1 delivered")
 	}
+
+	// The rows with the lowest ids have no record, so they do not show that the header is not the id.
+	const wrapped = "-header.converter=json"
+	in.Exec(`DELETE FROM outbox`)
+	in.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+		SELECT 'a' || n, 'order item', 'other', 'Misrouted' || n, '{}'::jsonb FROM generate_series(1, 10) n
+		UNION ALL SELECT 'b', $1, 'key', 'Large', to_jsonb(repeat('x', 30000))`, in.AggregateType("public"))
+	in.deliver(wrapped)
+	in.run(redrive+" "+wrapped, 0, "1 delivered")
 }
 
 func newAdmin(t *testing.T, bootstrap string) *kadm.Client {
