@@ -257,22 +257,27 @@ func (s *script) backlog(events int, want *behavior, running *proctest.Relay) (d
 	return delivered
 }
 
-// prunedTables returns the outboxes from which the pruner deletes a new event, and its last errors.
+// prunedTables returns the outboxes from which the pruner deletes a new event, and its last errors. Any new event
+// will do, because rows that precede the first pass, or that are written during a mode switch, may lack a proof.
 func (s *script) prunedTables(want *behavior) (pruned []string, output string) {
-	result := s.prune() // rows that precede the first pass may lack a proof
-	events := s.writeByTable()
+	result := s.prune()
+	rounds := []map[string]int{s.writeByTable()}
 	deadline := time.Now().Add(timeout)
-	for pass := 1; result.works && len(pruned) < len(events); pass++ {
-		if want == nil && !s.deployment.mustWork && pass > releasePasses {
+	for result.works && len(pruned) < len(rounds[0]) {
+		if want == nil && !s.deployment.mustWork && len(rounds) > releasePasses {
 			break
 		}
 		if (want != nil && len(pruned) >= len(want.pruned)) || time.Now().After(deadline) {
 			break
 		}
-		s.write("postgres") // the newest row stays
+		rounds = append(rounds, s.writeByTable()) // the newest row stays
 		result, pruned = s.prune(), nil
-		for table, n := range events {
-			if s.holds(fmt.Sprintf(`SELECT count(*) = 0 FROM %s WHERE payload = '%d'`, table, n)) {
+		for table := range rounds[0] {
+			var payloads []string
+			for _, events := range rounds {
+				payloads = append(payloads, fmt.Sprintf("'%d'", events[table]))
+			}
+			if s.holds(fmt.Sprintf(`SELECT count(*) < %d FROM %s WHERE payload IN (%s)`, len(payloads), table, strings.Join(payloads, ", "))) {
 				pruned = append(pruned, table)
 			}
 		}
