@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
@@ -28,6 +29,9 @@ func Run(ctx context.Context, p daemon.Process, version string, serve func(conte
 		return runSetup(ctx, s, p)
 	case err != nil:
 		return daemon.Configuration(err)
+	}
+	warnOfRepeatedSkipID(s, p)
+	switch {
 	case s.Check.On:
 		return runCheck(ctx, s, p)
 	case s.Resend.Where != "":
@@ -36,4 +40,17 @@ func Run(ctx context.Context, p daemon.Process, version string, serve func(conte
 		return runVerify(ctx, s, p, set)
 	}
 	return serve(ctx, p, s)
+}
+
+// warnOfRepeatedSkipID tells a user who expects each -skip.id to add an id that only the last one counts.
+// Adding them would make an existing command line skip events that it used to deliver.
+func warnOfRepeatedSkipID(s *settings.Settings, p daemon.Process) {
+	const name = "skip.id"
+	words, _ := s.Set.Reprint(p.Args, func(option string) bool { return option != name })
+	if len(words) <= 2 { // one name and its value
+		return
+	}
+	log := logging.New(p.Stderr, s.Log)
+	log.Warn().Str("skip_id", s.Set.Text(name)).
+		Msg(`-skip.id is repeated, and only the last one counts; to skip several events, list them in one option: -skip.id '["ID1","ID2"]'`)
 }
