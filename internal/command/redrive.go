@@ -60,7 +60,7 @@ func resendDeadLetters(ctx context.Context, s *settings.Settings, p daemon.Proce
 		return replication.Human.Problem("record", "%d further dead letters did not fit into this run; run it again", plan.Deferred)
 	}
 	if err == nil && plan.Unsendable > 0 {
-		return replication.Human.Problem("record", "%d events still cannot be sent and remain in the dead-letter topic %s, the first for %s; %s",
+		return replication.Human.Problem("record", "events that still cannot be sent: %d; they remain in the dead-letter topic %s, the first for %s; %s",
 			plan.Unsendable, s.Kafka.DeadLetters.Topic, plan.UnsendableExamples[0].Reason, unsendableAdvice)
 	}
 	return err
@@ -143,7 +143,7 @@ func describeRedrive(s *settings.Settings, plan *verify.Plan, rows *verify.Repla
 		fmt.Fprintf(&b, "%d dead letters cannot be resent, because their rows are gone or they have no id.\n", plan.Gone)
 	}
 	if plan.Unsendable > 0 {
-		fmt.Fprintf(&b, "%d dead letters still cannot be sent. They are left out, and the later events of their keys are not repeated for them:\n", plan.Unsendable)
+		fmt.Fprintf(&b, "Dead letters that still cannot be sent: %d. They are left out, and the later events of their keys are not repeated for them:\n", plan.Unsendable)
 		for _, e := range plan.UnsendableExamples {
 			fmt.Fprintf(&b, "  id %.200q of %s: %s\n", e.ID, e.Table, e.Reason)
 		}
@@ -164,7 +164,7 @@ func describeRedrive(s *settings.Settings, plan *verify.Plan, rows *verify.Repla
 			strings.Join(tables, ", "))
 	}
 	if s.Resend.Prefix == "" {
-		b.WriteString("A consumer that discards known ids gets each dead letter after the newer events of its key.\n")
+		b.WriteString("A consumer that discards known ids gets each dead letter after any newer events of its key.\n")
 	}
 	return b.String()
 }

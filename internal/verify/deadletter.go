@@ -106,6 +106,9 @@ func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
 		if e.found {
 			continue
 		}
+		if !e.deadLettered && !d.foreign {
+			a.changedDeadLetter = true
+		}
 		if e.deadLettered && !a.redrive {
 			a.followDeadLetter(e, d)
 		}

@@ -30,7 +30,8 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		t.Read, t.ReadAll = t.rangesRead()
 		report.add(t.TopicReport)
 	}
-	if report.Total.DeadLettered > 0 {
+	report.changedDeadLetter = a.changedDeadLetter && report.Total.Missing+report.Total.Undecidable > 0
+	if report.Total.DeadLettered > 0 || report.changedDeadLetter {
 		args := []string{"-resend", ResendDeadLetters}
 		if a.cfg.OrderBy != "" {
 			args = append(args, "-snapshot.order.by", a.cfg.OrderBy)

@@ -41,8 +41,16 @@ func (h hasher) chain(sum uint64, field []byte) uint64 {
 	return maphash.Comparable(h.seed, pair)
 }
 
-// id ignores JSON quotes, so that another header converter makes events different rather than missing.
-func (h hasher) id(header []byte) uint64 { return maphash.Bytes(h.seed, bytes.Trim(header, `"`)) }
+// id ignores JSON quotes and the JSON converter's schema, so that another header converter makes events different rather
+// than missing. Also, the dead letter of an unroutable row has the bare id, and must match the row once that is corrected.
+func (h hasher) id(header []byte) uint64 {
+	if bytes.HasPrefix(header, []byte(`{"schema":`)) {
+		if _, payload, found := bytes.Cut(header, []byte(`,"payload":`)); found {
+			header = bytes.TrimSuffix(payload, []byte("}"))
+		}
+	}
+	return maphash.Bytes(h.seed, bytes.Trim(header, `"`))
+}
 
 func (h hasher) topic(name string) uint64 { return maphash.String(h.seed, name) | 1 }
 

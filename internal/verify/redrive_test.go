@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/IBM/sarama"
@@ -204,5 +205,28 @@ func TestSmallSelectionsAreLocated(t *testing.T) {
 	m.deliver(m.insert(5))
 	if report, err = verify.Run(t.Context(), m.config(oneChunk)); err != nil || report.Events != nil {
 		t.Errorf("for 21 rows: %+v, %v", report, err)
+	}
+}
+
+func TestAuditOfACorrectedRowPointsToTheRedrive(t *testing.T) {
+	t.Parallel()
+	for _, hasDeadLetter := range []bool{true, false} {
+		m := newDeadLetterModel()
+		row := m.insert(1)
+		if hasDeadLetter {
+			m.deadLetter(row)
+		}
+		row.Record.Value = []byte("corrected")
+		report, err := verify.Run(t.Context(), m.config(oneChunk))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		if err := report.Text(&text); err != nil {
+			t.Fatal(err)
+		}
+		if report.Total.Missing != 1 || report.ExitCode != 3 || strings.Contains(text.String(), "-resend dead-letters") != hasDeadLetter {
+			t.Errorf("with a dead letter: %t; exit code %d:\n%s", hasDeadLetter, report.ExitCode, &text)
+		}
 	}
 }

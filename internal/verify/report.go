@@ -92,7 +92,8 @@ type Report struct {
 	// OmittedOptions hold secrets and must be added to the repair commands.
 	OmittedOptions []string `json:"resend_omitted_options,omitempty"`
 
-	oneEvent bool // the user has asked where one event is
+	oneEvent          bool // the user has asked where one event is
+	changedDeadLetter bool // a missing or undecidable event may be a dead letter whose row was corrected
 }
 
 func (r *Report) add(t TopicReport) {

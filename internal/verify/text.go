@@ -16,7 +16,7 @@ import (
 var reasonHelp = map[Reason]string{
 	Retention:       "retention may have deleted their records; select newer rows, or set -verify.time.column",
 	Compaction:      "compaction may have removed their records (also assumed without the DescribeConfigs ACL)",
-	Unconfirmed:     "their delivery is not confirmed yet; start the relay, let it catch up, or raise -verify.wait",
+	Unconfirmed:     "their delivery is not confirmed yet; let the relay or the connector run until it has caught up, or raise -verify.wait",
 	OpenTransaction: "an open Kafka transaction hides the end of the topic; verify again once it has ended",
 	Unroutable:      "they cannot be routed with these options and are not in the dead-letter topic; -resend reports the cause",
 }
@@ -30,6 +30,10 @@ func (r *Report) Text(w io.Writer) error {
 		return err
 	}
 	r.writeRepairs(out)
+	if r.changedDeadLetter {
+		fmt.Fprintln(out, "A dead letter has the id of an event that was not found, but other content. "+
+			"That is expected after you have corrected its row or the options, and the next command resends such events too.")
+	}
 	if r.DeadLetterCommand != "" {
 		fmt.Fprintf(out, "To send all dead-lettered events and the later events of their keys, fix the cause and run:\n\t%s\n", r.DeadLetterCommand)
 	}
@@ -111,6 +115,8 @@ func (r *Report) Summary() string {
 		return fmt.Sprintf("FAILED: %d missing, %d different and %d stale among %d events.", n.Missing, n.Different, n.Stale, n.Rows)
 	case r.ExitCode == daemon.Human:
 		return fmt.Sprintf("FAILED: %d missing and %d different among %d events.", n.Missing, n.Different, n.Rows)
+	case r.ExitCode == ExitUndecidable && n.Undecidable == n.Rows:
+		return fmt.Sprintf("UNDECIDABLE: %d of %d events could not be verified.", n.Undecidable, n.Rows)
 	case r.ExitCode == ExitUndecidable:
 		return fmt.Sprintf("UNDECIDABLE: %d of %d events could not be verified; the others are in Kafka.", n.Undecidable, n.Rows)
 	case n.DeadLettered > 0:

@@ -115,6 +115,8 @@ type audit struct {
 	verdicts    verdicts
 	differences map[uint32]recordPlace // of the first different rows, by scan order
 	located     locator
+	// changedDeadLetter says that an event without a record has a dead letter with its id, but with other content.
+	changedDeadLetter bool
 
 	scope
 	// staleEnds has the resent events that end a stale key, by scan order, and whether that key has a dead letter.
@@ -245,7 +247,11 @@ func (a *audit) eventOf(ctx context.Context, row *Row) (*topic, event, error) {
 	if row.Record == nil {
 		// Rows without an id get distinct hashes that match no dead letter.
 		e.id = a.scanOrder
-		if row.ID != nil {
+		switch {
+		case row.InvalidTopic != nil && row.InvalidTopic.ID() != nil:
+			// Its dead letter keeps the record's id header, which may differ from the text of the id column.
+			e.id = a.hasher.id(row.InvalidTopic.ID())
+		case row.ID != nil:
 			e.id = a.hasher.id(row.ID)
 		}
 		return t, e, nil

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,6 +134,16 @@ func TestCountsDoNotDependOnChunkSize(t *testing.T) {
 		want := verify.Counts{Rows: 100, Matching: 96, Stale: 2, Missing: 1, Different: 1, Duplicates: 1, OnlyInKafka: 1}
 		if got := m.audit(t, chunkRows); got != want {
 			t.Errorf("chunks of %d rows: got %+v, want %+v", chunkRows, got, want)
+		}
+	}
+}
+
+func TestSummaryMentionsOtherEventsOnlyIfThereAreAny(t *testing.T) {
+	t.Parallel()
+	for rows, want := range map[int]bool{10: false, 11: true} {
+		report := verify.Report{ExitCode: verify.ExitUndecidable, Total: verify.Counts{Rows: rows, Undecidable: 10}}
+		if got := report.Summary(); strings.Contains(got, "the others") != want {
+			t.Errorf("%d rows: %s", rows, got)
 		}
 	}
 }

@@ -193,7 +193,7 @@ func TestRedriveLeavesOutWhatItCannotSendAndReportsRemovedDeadLetters(t *testing
 	if after := fmt.Sprint(ends()); after != before {
 		t.Errorf("the topics ended at %s, and now at %s", before, after)
 	}
-	in.run(redrive, exitHuman, "2 delivered, 0 dead-lettered", "1 events still cannot be sent")
+	in.run(redrive, exitHuman, "2 delivered, 0 dead-lettered", "events that still cannot be sent: 1;")
 	in.Exec(`UPDATE outbox SET aggregatetype = $1 WHERE aggregateid = 'misrouted'`, in.AggregateType("public"))
 	if output := in.run(redrive, 0, "1 delivered"); strings.Contains(output, "removed") {
 		t.Errorf("no dead letter was removed, but the output is:\n%s", output)
@@ -238,12 +238,16 @@ func TestRedriveFindsRowsByAnyKindOfID(t *testing.T) {
 
 	// The rows with the lowest ids have no record, so they do not show that the header is not the id.
 	const wrapped = "-header.converter=json"
-	in.Exec(`DELETE FROM outbox`)
+	in.Exec(`DELETE FROM outbox; ALTER TABLE outbox ALTER aggregatetype DROP NOT NULL`)
 	in.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
-		SELECT 'a' || n, 'order item', 'other', 'Misrouted' || n, '{}'::jsonb FROM generate_series(1, 10) n
+		SELECT 'a' || n, CASE WHEN n > 1 THEN 'order item' END, 'other', 'Misrouted' || n, '{}'::jsonb FROM generate_series(1, 10) n
 		UNION ALL SELECT 'b', $1, 'key', 'Large', to_jsonb(repeat('x', 30000))`, in.AggregateType("public"))
 	in.deliver(wrapped)
-	in.run(redrive+" "+wrapped, 0, "1 delivered")
+	in.run(redrive+" "+wrapped, exitHuman, "1 delivered", "events that still cannot be sent: 10;")
+
+	// The dead letter of a1, which had no topic at all, has the bare id. The others have the wrapped one.
+	in.Exec(`UPDATE outbox SET aggregatetype = $1 WHERE aggregateid = 'other'`, in.AggregateType("public"))
+	in.run(redrive+" "+wrapped, 0, "only in the dead-letter topic: 10.", "10 delivered")
 }
 
 func newAdmin(t *testing.T, bootstrap string) *kadm.Client {

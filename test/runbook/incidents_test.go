@@ -115,7 +115,7 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	requireWords(o.t, report, id+`": dead-lettered`, "dead letter in topic "+deadTopic, "RECORD_TOO_LARGE")
 
 	output, code := o.Shell(advised(o.t, report, "outbox-relay ") + " -resend.confirm " + smallRequests) // the cause remains
-	if requireWords(o.t, output, "1 events still cannot be sent", "RECORD_TOO_LARGE"); code != exitOperator || strings.Contains(output, "resend complete") {
+	if requireWords(o.t, output, "events that still cannot be sent: 1;", "RECORD_TOO_LARGE"); code != exitOperator || strings.Contains(output, "resend complete") {
 		o.t.Fatalf("exit code %d after\n%s", code, output)
 	}
 	o.requireVersions("dead", 1, 3, 4)
