@@ -2,6 +2,7 @@ package setup_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -88,12 +89,19 @@ func TestFailoverAdviceLeadsToRecovery(t *testing.T) {
 	r := newRig(t, defaultOutbox+`; CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`)
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
 	r.insert("outbox", 1, 3)
-	command := r.command + " -slot.recover"
-	r.check(command, 2)
-	before := r.check(r.command, 0)
+	command := r.command
+	r.check(command+" -slot.recover", 2)
+	if then := r.find(r.check(command+" -slot.recover=false", 0), "failover", "warning").Then; !strings.HasPrefix(then, "restart the relay without -slot.recover") {
+		t.Errorf("with recovery turned off, the advice is %q", then)
+	}
+	before := r.check(command, 0)
 	r.find(before, "wal_level", "ok")
 	r.find(before, "synchronous_standby_names", "ok")
-	r.mustShell(r.find(before, "failover", "warning").Repair)
+	advice := r.find(before, "failover", "warning")
+	r.mustShell(advice.Repair)
+	if advice.Then != "restart the relay" {
+		t.Errorf("the advice is %q, but the relay needs no option", advice.Then)
+	}
 
 	running := r.start(command)
 	r.insert("outbox", 4, 6)

@@ -40,12 +40,16 @@ func (n *notes) failover(tables *source.Tables) {
 		if n.Replication.Snapshot == start.WhenNeeded {
 			changes = append(changes, Option{Name: "snapshot.mode", Value: string(start.Initial)})
 		}
+		then := "restart the relay" // which uses recovery once it is set up, unless an option turns it off
+		if n.RecoverOffBy != "" {
+			then += " without " + n.RecoverOffBy
+		}
 		n.add(Finding{
 			Check:   check,
 			Level:   Warning,
 			Message: "delivery would not survive a failover or upgrade that loses the slot: the relay would " + consequence,
 			Repair:  n.setupCommand(changes...),
-			Then:    "restart the relay with -slot.recover",
+			Then:    then,
 			Setup:   &repair.Setup{Recover: true},
 		})
 	}

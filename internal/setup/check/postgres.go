@@ -212,7 +212,7 @@ func (n *notes) slot(f *start.Facts) {
 	case s == nil:
 		n.ok("slot", "%q does not exist; the relay would create it (%d of %d slots are in use)", name, f.Slots.Used, f.Slots.Most)
 	case s.Active:
-		n.warn("slot", "", "%q is being read by %s (pid %d): this relay would wait as a standby", name, s.Holder, s.ActivePID)
+		n.warn("slot", "", "%q is being read by %s (pid %d): this relay would wait as a standby, which is expected if you check beside a running relay or connector", name, s.Holder, s.ActivePID)
 	default:
 		n.ok("slot", "%q is confirmed to %s; the server keeps %d bytes of WAL for it", name, pglogrepl.LSN(s.ConfirmedFlushLSN), f.Retained())
 	}
