@@ -19,8 +19,12 @@ func (s *pass) logPolicy() {
 		return
 	}
 	log := s.log.With().Stringer("table", s.table.Name).Logger()
+	message := "pruning table"
+	if s.cfg.DryRun {
+		message = "examining table; a dry run deletes nothing"
+	}
 	log.Info().Str("age_by", string(s.target.ageBy)).Stringer("retention", s.target.retention).
-		Strs("slots", s.cfg.names()).Msg("pruning table")
+		Strs("slots", s.cfg.names()).Msg(message)
 	if s.table.RowSecurity {
 		log.Warn().Msg("row-level security applies to this role; rows that a policy hides are neither counted nor deleted")
 	}
@@ -134,8 +138,9 @@ func (s *pass) measure(ctx context.Context, leaves []uint32) error {
 	}
 	if stats.Updates > 0 && !s.target.inbox && s.once("updates "+s.table.String()) {
 		s.log.Warn().Stringer("table", s.table.Name).Int64("updates", stats.Updates).
-			Msg("outbox rows were updated; without " + repair.Option("table.field.event.timestamp") + " an update restarts retention, " +
-				"and the row may then be deleted although it was never published")
+			Msg("outbox rows were updated since PostgreSQL's statistics were reset, which is expected after the repair of a dead letter; " +
+				"unless the pruner takes a row's age from " + repair.Option("table.field.event.timestamp") + ", an update restarts retention, " +
+				"and an updated row that was neither published nor resent may then be deleted")
 	}
 	var oldest time.Time
 	if s.rowTime != nil && s.rowTime.Indexed {

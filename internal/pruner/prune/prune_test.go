@@ -178,6 +178,9 @@ func TestDryRun(t *testing.T) {
 	if after := one[string](r, `SELECT state::text FROM outbox_pruner`); after != before {
 		t.Error("a dry run changed the state")
 	}
+	if !strings.Contains(r.log.String(), "a dry run deletes nothing") {
+		t.Errorf("the log does not tell the dry run from a real one:\n%s", r.log)
+	}
 	for _, want := range []string{"rows                               3", "not proven to be relayed  1", "would be deleted                   2"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("report lacks %q:\n%s", want, out.String())
@@ -272,4 +275,25 @@ func TestDaemonWaitsForItsSlot(t *testing.T) {
 	r.insert(2)
 	r.until(`SELECT NOT EXISTS (SELECT FROM outbox WHERE id = 2)`)
 	r.want("1")
+}
+
+func TestUpdatesAreReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, tableDDL)
+	r.createSlot(r.slot)
+	r.insert(1)
+	writer := r.db.Connect(t)
+	if _, err := writer.Exec(t.Context(), `UPDATE outbox SET id = id`); err != nil {
+		t.Fatal(err)
+	}
+	if err := writer.Close(t.Context()); err != nil { // a session reports its statistics when it ends
+		t.Fatal(err)
+	}
+	r.until(`SELECT pg_stat_get_tuples_updated('outbox'::regclass) > 0`)
+	r.mustPass()
+	for _, want := range []string{"expected after the repair of a dead letter", "neither published nor resent may then be deleted"} {
+		if !strings.Contains(r.log.String(), want) {
+			t.Errorf("the log lacks %q:\n%s", want, r.log)
+		}
+	}
 }
