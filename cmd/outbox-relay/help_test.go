@@ -19,7 +19,7 @@ func TestHelpIsNarrow(t *testing.T) {
 		}
 	}
 	head, tail, _ := strings.Cut(help, "\nPostgreSQL:\n")
-	if !strings.Contains(head, "outbox-relay -config connector.json") || !strings.Contains(tail, "\nExit codes: 0 ") {
+	if !strings.Contains(head, "outbox-relay -config connector.json -config connect.properties") || !strings.Contains(tail, "\nExit codes: 0 ") {
 		t.Errorf("the help does not begin with examples and end with exit codes:\n%s", help)
 	}
 }

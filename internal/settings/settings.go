@@ -62,13 +62,13 @@ var common = []string{
 var examples = []string{`# Set up the database as an administrator, once or in every deployment:
 OUTBOX_RELAY_SETUP_URL=postgres://admin@db/shop \
   outbox-relay -database.url postgres://relay@db/shop -setup`,
-	`# Run:
+	`# Run with options, or check a configuration file (omit -check to run it):
 outbox-relay -database.url postgres://relay@db/shop \
-  -bootstrap.servers kafka:9092`,
-	`# Check a configuration file; without -check, this runs the relay:
+  -bootstrap.servers kafka:9092
 outbox-relay -config outbox.conf -check`,
-	`# Convert a Debezium connector to such a file:
-outbox-relay -config connector.json -config.print=file > outbox.conf`}
+	`# Convert a Debezium connector and its worker's properties to such a file:
+outbox-relay -config connector.json -config connect.properties \
+  -config.print=file > outbox.conf`}
 
 // Declare names every option once: its group, default and help. What belongs together is checked after all are set.
 func Declare(version string) (*options.Set, *Settings) {

@@ -139,7 +139,8 @@ func (s *Set) convertWithPeer(imported, all []string) error {
 		target = "outbox.converted.conf"
 	}
 	return fmt.Errorf("%s: this looks like a configuration of Debezium or Kafka Connect, which only %s can read. "+
-		"Convert it to a file for both programs, and pass that file with -config:\n      %s -config.print=file > %s",
+		"Convert it to a file for both programs, and pass that file with -config. "+
+		"A connector also needs its worker's properties, so add a -config for those if this command lacks one:\n      %s -config.print=file > %s",
 		strings.Join(imported, ", "), s.sharing.PeerProgram, command, target)
 }
 
