@@ -25,7 +25,7 @@ func prunedDB(t *testing.T, last int) *pgtest.DB {
 func runRounds(t *testing.T, db *pgtest.DB, from cursor.Cursor, done func(*table) bool) {
 	t.Helper()
 	ctx, conn := pgtest.Bounded(t), db.Connect(t)
-	defer conn.Close(ctx)
+	defer conn.Close(ctx) //nolint:errcheck // nothing is left to commit
 	var oid uint32
 	if err := conn.QueryRow(ctx, `SELECT 'outbox'::regclass::oid`).Scan(&oid); err != nil {
 		t.Fatal(err)

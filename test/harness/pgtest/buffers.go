@@ -44,7 +44,7 @@ func (db *DB) buffersSoFar(t testing.TB, table string) (buffers int64) {
 	if err != nil {
 		t.Fatalf("connect to the test's database: %v", err)
 	}
-	defer conn.Close(ctx)
+	defer conn.Close(ctx) //nolint:errcheck // nothing is left to commit
 	for tick, alone := time.Tick(10*time.Millisecond), false; !alone; <-tick {
 		err := conn.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database()
 			AND backend_type = 'client backend' AND pid <> pg_backend_pid() AND application_name <> $1)`, snapshotHolder).Scan(&alone)
