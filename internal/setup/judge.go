@@ -141,6 +141,9 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 		for _, cause := range daemon.Apart(p.Err) {
 			switch {
 			case (!asItself && dependsOnLogin(p.Subject, cause)) || (j.result.Locked != nil && causedByLock(p, cause)):
+			case p.Effect == source.KeepsPolling && p.Subject == source.AboutReplication:
+				// The obstacle lies outside the database, such as in a pooler, and polling delivers every event meanwhile.
+				j.report.Warning(check.KeepsPolling + cause.Error())
 			case p.Fails():
 				errs = appendDistinct(errs, &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause})
 			case p.Effect == source.Incomplete:

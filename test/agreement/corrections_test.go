@@ -39,10 +39,6 @@ var correctedResults = []correction{
 		name:  "-setup accepted the name of another database's slot, which the relay would take if that slot were lost",
 		until: release.Fourth, steps: anySetup, says: "slot names are unique across all databases",
 	},
-	{
-		name:  "-setup reported a complete setup for replication, although the relay could only keep polling",
-		until: release.Fourth, steps: anySetup, says: "would keep polling instead of switching to replication",
-	},
 }
 
 // correctionOf returns the name of the wrong result that a difference corrects, or "".

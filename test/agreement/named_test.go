@@ -217,7 +217,7 @@ func silentStates() []state {
 		}, quiet: true, complete: true},
 		{name: "pooler without replication", sql: []string{relayRole}, prepare: func(w *world) {
 			w.configure("database.url="+pooler.Start(w.t, w.db.Server)(w.db.Name), "database.user=postgres")
-		}, exit: 2, says: []string{"-mode polling"}, stop: true},
+		}, says: []string{keepsPolling, "-mode polling"}, stop: true},
 	}
 }
 

@@ -33,11 +33,14 @@ func (n *notes) problems() {
 // Unprotected introduces a problem with which the relay delivers, but cannot rely on its progress.
 const Unprotected = "the relay would stream, but is not protected against a lost or replaced slot: "
 
+// KeepsPolling introduces a problem with which the relay delivers, but not in the requested mode.
+const KeepsPolling = "the relay would keep polling instead of switching to replication: "
+
 // consequence introduces a problem with which the relay would run. Nothing is promised for a relay that would not.
 func (n *notes) consequence(effect source.Effect) string {
 	switch {
 	case effect == source.KeepsPolling:
-		return "the relay would keep polling instead of switching to replication: "
+		return KeepsPolling
 	case (effect == source.Untracked || effect == source.Unprotected) && n.verdict.Failure() == nil:
 		return Unprotected
 	}
