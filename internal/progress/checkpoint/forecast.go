@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
@@ -28,7 +29,8 @@ type Forecast struct {
 }
 
 // ErrNoCheckpoint is the Risk until a relay has run with Config.Recover.
-var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with slot recovery on")
+var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with " +
+	repair.Setting("slot.recover", "true"))
 
 // Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
 func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready []*eligibility.Table) Forecast {
