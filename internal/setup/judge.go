@@ -133,7 +133,7 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 	}
 	config.Replication.Routable = config.Routable
 	// These queries have no timeout of their own, so a server that stops answering would hold the deployment forever.
-	ctx, cancel := context.WithTimeout(ctx, check.Patience)
+	ctx, cancel := context.WithTimeout(ctx, check.Timeout)
 	defer cancel()
 	verdict := source.Assess(config.Settings, config.Read(ctx, source.ForCheck))
 	var errs []error

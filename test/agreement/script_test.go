@@ -36,8 +36,8 @@ const (
 // A release that has not delivered or pruned within these limits is taken not to work. On a slow machine, that
 // can hide a difference, but cannot invent one: the current programs always get the full timeout.
 const (
-	releasePatience = 15 * time.Second
-	releasePasses   = 4
+	releaseTimeout = 15 * time.Second
+	releasePasses  = 4
 )
 
 // behavior is what a script has observed.
@@ -156,18 +156,18 @@ func (s *script) setupAs(role string) exit {
 
 // poll waits until done, or for as long as the programs may take.
 func (s *script) poll(want *behavior, done func(context.Context) bool) {
-	patience := timeout
+	limit := timeout
 	if want == nil && !s.deployment.mustWork {
-		patience = releasePatience
+		limit = releaseTimeout
 	}
-	err := wait.Poll(wait.Context(s.t, patience), 20*time.Millisecond, func(ctx context.Context) error {
+	err := wait.Poll(wait.Context(s.t, limit), 20*time.Millisecond, func(ctx context.Context) error {
 		if !done(ctx) {
 			return errors.New("not yet")
 		}
 		return nil
 	})
 	if err != nil {
-		fmt.Fprintf(&s.printed, "gave up after %s\n", patience)
+		fmt.Fprintf(&s.printed, "gave up after %s\n", limit)
 	}
 }
 

@@ -55,12 +55,12 @@ type replaced struct{ by *pgx.Conn }
 
 func (*replaced) Error() string { return "the connection did not respond, and was replaced" }
 
-// attempt runs the query once, and returns the connection that was opened meanwhile, or nil.
-func (p *Persistent) attempt(ctx context.Context, patience time.Duration, query func(context.Context, *pgx.Conn) error) (*pgx.Conn, error) {
+// attempt runs the query once. It begins to connect again after wait, and returns the connection that was opened meanwhile, or nil.
+func (p *Persistent) attempt(ctx context.Context, wait time.Duration, query func(context.Context, *pgx.Conn) error) (*pgx.Conn, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	offer := new(replaced)
 	p.background.Add(1)
-	timer := time.AfterFunc(patience, func() {
+	timer := time.AfterFunc(wait, func() {
 		defer p.background.Done()
 		if offer.by = p.dialRepeatedly(ctx); offer.by == nil {
 			return

@@ -35,13 +35,13 @@ type Config struct {
 	HasSetupURL   bool
 }
 
-// Patience bounds each side's questions, one dead address of several included.
-const Patience = time.Minute
+// Timeout bounds the checks of each side. It leaves time for one unreachable address among several.
+const Timeout = time.Minute
 
 // Run checks PostgreSQL and Kafka at the same time and returns everything that it
 // found, the database first.
 func Run(ctx context.Context, c Config) Report {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	c.Replication.Routable = c.Routable
 	database, cluster := notes{Config: &c, side: "postgresql."}, notes{Config: &c, side: "kafka."}
