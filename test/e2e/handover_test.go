@@ -131,7 +131,7 @@ func TestKafkaOutageCausesNoTakeover(t *testing.T) {
 	// The outage ends for the standby first. One offer is not enough.
 	p.reject(leaderClient)
 	wait.Until(t, patience, "the standby offers a takeover", func(context.Context) error {
-		offers := scalar[int](t, p.rig, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE '%pg_sleep(2)'`)
+		offers := scalar[int](t, p.rig, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE '%pg_sleep(2)%' AND pid <> pg_backend_pid()`)
 		if offers == 0 {
 			return fmt.Errorf("%d offers", offers)
 		}
