@@ -152,6 +152,9 @@ const countLimit = 1_000_000
 func (s *Session) countRows(ctx context.Context, f *Facts) int64 {
 	var total int64
 	for _, t := range f.outboxes() {
+		if t.rowSecurity { // a policy would hide rows from the count
+			return -1
+		}
 		var n int64
 		sql := fmt.Sprintf("SELECT count(*) FROM (SELECT FROM %s LIMIT %d) t", t.quoted(), countLimit)
 		if err := s.sql.QueryRow(ctx, sql).Scan(&n); err != nil {
