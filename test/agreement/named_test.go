@@ -249,6 +249,10 @@ func lostSlotStates() []state {
 		{name: "recovery with an older progress table", options: []string{"slot.recover=true"}, damage: []string{olderProgress},
 			checkFirst: true, says: []string{"lacks the columns"}},
 		{name: "advanced slot and no index", common: true, damage: []string{advanceSlot, `DROP INDEX outbox_position_idx`}, checkFirst: true, says: []string{`"exit_code": 2`}},
+		{name: "advanced slot and an unreadable sequence", damage: []string{advanceSlot, `REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM $relay`},
+			checkFirst: true, says: []string{`"exit_code": 2`}},
+		{name: "dropped publication and row-level security", damage: []string{`ALTER TABLE outbox ENABLE ROW LEVEL SECURITY`, `DROP PUBLICATION outbox_relay`},
+			checkFirst: true, says: []string{"BYPASSRLS"}},
 		{name: "lost slot before polling, without recovery", options: []string{"slot.recover=false"}, sql: []string{plainOutbox, identity}, changes: []string{polling},
 			prepare: func(w *world) {
 				w.setup("")

@@ -68,6 +68,9 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, rows, tracked []pr
 	if streamed := streamedOnly(slices.Clone(rows)); cause != "" && anyCheckpoint(streamed) {
 		forecast.Recovers, forecast.Refusal = true, c.refusal(ctx, conn, streamed, cause)
 	}
+	if !lost && len(tracked) < len(rows) && lacksPrivilege(cause, forecast.Refusal) { // the relay stops with the tables' problems
+		return Forecast{Recovers: true}
+	}
 	if _, rejected := errors.AsType[*pgconn.PgError](forecast.Refusal); rejected && !lost { // Session.tolerate streams on
 		return Forecast{Risk: forecast.Refusal}
 	}

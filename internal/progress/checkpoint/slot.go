@@ -2,11 +2,13 @@ package checkpoint
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
@@ -67,7 +69,19 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	if err != nil || cause == "" {
 		return err
 	}
-	return s.startRecovery(ctx, rows, cause)
+	err = s.startRecovery(ctx, rows, cause)
+	if s.setupErr != nil && lacksPrivilege(cause, err) && s.cfg.store().CheckWritable(bounded, s.link.conn) == nil {
+		return s.setupErr
+	}
+	return err
+}
+
+// lacksPrivilege reports whether the recovery of a replaced slot has failed because the role cannot read an outbox.
+// Streaming on would send new events ahead of those that the slot has skipped, so the relay must stop instead.
+func lacksPrivilege(cause progress.RecoveryCause, err error) bool {
+	const insufficientPrivilege = "42501"
+	rejection, rejected := errors.AsType[*pgconn.PgError](err)
+	return cause == progress.SlotRecreated && rejected && rejection.Code == insufficientPrivilege
 }
 
 func (s *Session) trackable(rows []progress.Row) []progress.Row {

@@ -21,7 +21,9 @@ func (n *notes) problems() {
 		}
 		reported = append(reported, findings...)
 		for _, f := range findings {
-			if !p.Fails() {
+			// If the relay would not run anyway, what slot recovery lacks is an error too. The repair of the
+			// other problem, such as a dropped publication, may need a recovery.
+			if !p.Fails() && (p.Effect != source.Unprotected || n.verdict.Failure() == nil) {
 				f.Level, f.Code = Warning, 0
 			}
 			f.Message = n.consequence(p.Effect) + f.Message
