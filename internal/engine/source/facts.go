@@ -101,8 +101,8 @@ func (f *Facts) needs(purpose Purpose) (stream, tables bool) {
 		return false, true
 	case CheckFirstStart, SwitchToPolling:
 		return true, true
-	default:
-		return true, false
+	default: // start.Open begins with the same facts and rules, and reading them takes some twenty round trips
+		return false, false
 	}
 }
 
