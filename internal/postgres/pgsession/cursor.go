@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/memlimit"
 )
 
 const (
@@ -18,12 +20,13 @@ const (
 	// batchLimit bounds a batch in memory, except that a batch has at least one row.
 	batchLimit   = 2 * batchTarget
 	maxBatchRows = 10_000
-	// batchGrowth limits the rows of a FETCH, relative to the previous one.
+	// batchGrowth limits the rows of a FETCH, relative to the previous one. Each step costs a round trip, so
+	// both this limit and the first FETCH grow with the number of requests in flight.
 	batchGrowth = 8
-	// One more FETCH is in flight for each roundTripPerFetch of the round-trip time, which allows 130 MB/s at
-	// any distance. Each needs a batch of its own, so maxInFlight bounds the memory.
-	roundTripPerFetch = 4 * time.Millisecond
-	maxInFlight       = 24
+	// One more FETCH is in flight for each roundTripPerFetch of the round-trip time, which allows 200 MB/s up
+	// to 80 ms. Each needs a batch of its own, so maxInFlight bounds the memory.
+	roundTripPerFetch = 2500 * time.Microsecond
+	maxInFlight       = 32
 )
 
 // ErrUnstableRows means that a query returned other rows when it was repeated in the same snapshot.
@@ -94,7 +97,8 @@ func (r *cursorReader) run(ctx context.Context, sql string) error {
 	if err != nil {
 		return err
 	}
-	for count := 1; count > 0; {
+	defer memlimit.Reserve(int64(r.depth()-1) * batchLimit)()
+	for count := r.depth(); count > 0; {
 		if count, err = r.fetch(ctx, count); err != nil {
 			return err
 		}
@@ -224,7 +228,7 @@ func (r *cursorReader) receive(b *burst) error {
 	r.roundTrip = min(r.roundTrip, time.Since(req.sentAt))
 	r.pass(req.batch)
 	if b.count = 0; rows == req.count {
-		b.count = max(1, min(batchTarget/(bytes/rows+1), batchGrowth*req.count, maxBatchRows))
+		b.count = max(1, min(batchTarget/(bytes/rows+1), batchGrowth*r.depth()*req.count, maxBatchRows))
 		r.narrow = bytes/rows <= batchLimit
 	}
 	return nil
@@ -292,6 +296,9 @@ func (r *cursorReader) tryTake() *rowBatch {
 		return nil
 	}
 	r.batches++
+	if r.narrow { // growing each of many batches step by step would keep the garbage collector busy
+		return &rowBatch{data: make([]byte, 0, batchTarget)}
+	}
 	return new(rowBatch)
 }
 

@@ -2,7 +2,8 @@ package daemon
 
 import (
 	"os"
-	"runtime/debug"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/memlimit"
 )
 
 // LimitMemory keeps the garbage collector from letting the heap double: what is
@@ -10,6 +11,6 @@ import (
 // has the last word.
 func LimitMemory(queue int) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(queue) + 24<<20)
+		memlimit.Set(int64(queue) + 24<<20)
 	}
 }
