@@ -159,6 +159,8 @@ func (s *Source) heard() {
 // the lease or the connection is lost, or the Handler returns an error. After nil the
 // Source still leads: see Wait and Finish.
 func (s *Source) Run(ctx, stop context.Context, h replication.Handler) error {
+	ctx, cancel := pinnedsql.UntilReplaceable(ctx, s.cfg.Dial)
+	defer cancel()
 	s.tickedAt = time.Now() // the Handler takes a tick for a sign that reading works
 	err := because(ctx, s.run(ctx, stop, h))
 	if err != nil && replication.Reason(err) == pinnedsql.ReasonChanged {
@@ -258,6 +260,8 @@ func (s *Source) tick(ctx context.Context, h replication.Handler) error {
 // Wait blocks until room is readable (nil) or ctx is done (its cause), while the lease
 // is kept. A Handler waits with it for the stages behind it.
 func (s *Source) Wait(ctx context.Context, room <-chan struct{}, h replication.Handler) error {
+	ctx, cancel := pinnedsql.UntilReplaceable(ctx, s.cfg.Dial)
+	defer cancel()
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
 	// A series of short waits must renew the lease, too.

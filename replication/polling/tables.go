@@ -22,7 +22,7 @@ const (
 
 // readyTables returns the tables that can be polled. It fails if there is none.
 func (s *Source) readyTables(ctx context.Context) (*eligibility.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
+	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	found, err := eligibility.Outboxes(ctx, s.conn, &s.cfg)
 	if err != nil {

@@ -42,12 +42,13 @@ func (s Sample) Positions() map[string]int64 {
 func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func(Sample)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	var conn *pgx.Conn
+	conn := &pgsession.Persistent{Dial: pgsession.Dialer(cfg.Dial).ForMonitoring}
+	defer conn.Close()
 	for {
-		var s Sample
-		conn, s = sample(ctx, &cfg, conn)
+		result := make(chan Sample, 1)
+		go func() { result <- sample(ctx, &cfg, conn) }()
+		s := awaitSample(result, observe)
 		if ctx.Err() != nil {
-			replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
 			return
 		}
 		observe(s)
@@ -58,26 +59,35 @@ func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func
 	}
 }
 
-// sample looks over conn, or a new connection, and returns the one to use next.
-func sample(ctx context.Context, c *Config, conn *pgx.Conn) (*pgx.Conn, Sample) {
-	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
-	defer cancel()
-	s := Sample{At: time.Now()}
-	if conn == nil {
-		if conn, s.Err = pgsession.Dialer(c.Dial).ForMonitoring(ctx); s.Err != nil {
-			return nil, s
+// awaitSample reports a failure while a sample is overdue, but lets its query run: canceling it would
+// close the connection, and a server that is slow may also be full.
+func awaitSample(result <-chan Sample, observe func(Sample)) Sample {
+	for {
+		select {
+		case s := <-result:
+			return s
+		case now := <-time.After(pinnedsql.Timeout):
+			observe(Sample{At: now, Err: pinnedsql.ErrUnanswered})
 		}
 	}
-	err := s.fill(ctx, c, conn)
-	var problem *replication.Problem
-	switch {
-	case errors.As(err, &problem):
-		s.Setup = err
-	case err != nil:
-		replication.CloseSQL(conn) //nolint:errcheck // the error says why
-		return nil, Sample{At: s.At, Err: err}
+}
+
+func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sample) {
+	began := time.Now()
+	err := conn.Do(pinnedsql.WithLongTimeout(ctx), func(ctx context.Context, conn *pgx.Conn) error {
+		s = Sample{At: began}
+		err := s.fill(ctx, c, conn)
+		if _, misconfigured := errors.AsType[*replication.Problem](err); misconfigured {
+			s.Setup = err
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		conn.Close()
+		return Sample{At: began, Err: err}
 	}
-	return conn, s
+	return s
 }
 
 // fill adds the tables that can be polled, and returns what is wrong with the others.

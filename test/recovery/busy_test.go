@@ -48,3 +48,35 @@ func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
 		}
 	})
 }
+
+// The wait for a locked progress row stands for any query that outlasts the timeout of 30 seconds.
+func TestPollingGivesUpASlowConnectionOnlyForAnother(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true, Options: []string{"mode=polling"}})
+	relay := d.Relay().Listening(t)
+	d.StartWriting()
+	d.StopWriting()
+	d.AwaitDelivery()
+
+	d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 0`)
+	locker := d.Connect()
+	if _, err := locker.Exec(d.Context(), `BEGIN; SELECT FROM outbox_relay FOR UPDATE`); err != nil {
+		t.Fatal(err)
+	}
+	const waiting = ` FROM pg_stat_activity WHERE usename = 'outbox_relay' AND wait_event_type = 'Lock'`
+	d.Await(`SELECT count(*) = 1` + waiting)
+	d.Await(`SELECT coalesce(bool_and(now() - query_start > '33 s'), true)` + waiting)
+	if deployment.Query[int](d, `SELECT count(*)`+waiting) == 0 {
+		t.Fatal("the relay has closed its connection, although the server accepts no other")
+	}
+
+	// The query could also be one that a proxy has lost, so the relay starts over as soon as it can.
+	d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT -1`)
+	d.Await(`SELECT count(*) = 0` + waiting + ` AND now() - query_start > '30 s'`)
+	if _, err := locker.Exec(d.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	d.StartWriting()
+	d.AwaitDelivery()
+	relay.AwaitReady(t)
+}

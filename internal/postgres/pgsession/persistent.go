@@ -62,7 +62,7 @@ func (p *Persistent) attempt(ctx context.Context, wait time.Duration, query func
 	p.background.Add(1)
 	timer := time.AfterFunc(wait, func() {
 		defer p.background.Done()
-		if offer.by = p.dialRepeatedly(ctx); offer.by == nil {
+		if offer.by = p.Dial.Repeatedly(ctx); offer.by == nil {
 			return
 		}
 		if cancel(offer); context.Cause(ctx) != error(offer) { //nolint:errorlint // the first cause decides who owns the connection
@@ -79,10 +79,10 @@ func (p *Persistent) attempt(ctx context.Context, wait time.Duration, query func
 	return nil, err
 }
 
-// dialRepeatedly returns nil if ctx is done before an attempt has succeeded.
-func (p *Persistent) dialRepeatedly(ctx context.Context) *pgx.Conn {
+// Repeatedly connects until that succeeds. It returns nil if ctx is done first.
+func (d Dialer) Repeatedly(ctx context.Context) *pgx.Conn {
 	for {
-		if conn, err := p.Dial(ctx); err == nil {
+		if conn, err := d(ctx); err == nil {
 			return conn
 		}
 		if backoff.Sleep(ctx, replaceAfter) != nil {

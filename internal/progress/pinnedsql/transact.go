@@ -159,9 +159,11 @@ func Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 func bound(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	unhook := context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
+	stopWatching := watchOverdue(bounded)
 	return bounded, func() {
 		unhook()
 		cancel()
+		stopWatching()
 	}
 }
 
