@@ -16,6 +16,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -97,6 +98,29 @@ func TestSlowCheckWithStandbysKeepsItsConnection(t *testing.T) {
 	r.h.wantNoRow(t)
 	r.proxy.Heal()
 	r.h.wantRows(t, done, "1")
+}
+
+func TestHeldTransactionDoesNotBlockAShutdownBehindAPooler(t *testing.T) {
+	t.Parallel()
+	db := synchronousDB(t)
+	dsn := pooler.StartWithReplication(t, db.Server, pooler.Transaction)
+	cfg := unprivileged(t, db)
+	cfg.Silence = time.Second
+	cfg.Connect = func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(dsn(db.Name)) }
+	stream := open(t, cfg)
+	h, done := observe(stream), make(chan error, 1)
+	go func() { done <- errors.Join(stream.Run(t.Context(), t.Context(), h), stream.Close()) }()
+	pooler.Occupy(t, dsn(db.Name))
+	pooler.Set(t, dsn, "query_wait_timeout = 1")
+	db.Exec(t, `INSERT INTO outbox VALUES (1)`)
+	awaitReport(t, &h.holding, "cannot check")
+	if err := db.Server.Restart(wait.Context(t, testTimeout), pgserver.Fast); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-done; err == nil || replication.ClassOf(err) != replication.Transient {
+		t.Errorf("the stream ended with %v, want an error after which the relay reconnects", err)
+	}
+	h.wantNoRow(t)
 }
 
 func TestBackpressureWithABlockedPoolKeepsTheLeaseAndTheSession(t *testing.T) {

@@ -65,6 +65,8 @@ type Stream struct {
 	lease   *lease
 	gate    gate
 
+	requests replyRequests
+
 	dec      Decoder
 	ledger   ledger
 	received pglogrepl.LSN // highest position seen on this connection
@@ -205,7 +207,12 @@ func (s *Stream) copyData(ctx, stop context.Context, data []byte, h Handler) err
 		s.dec.sent = binary.BigEndian.Uint64(data[17:])
 		return s.message(ctx, stop, data[xlogHeader:], h)
 	case len(data) == keepalive && data[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
-		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), data[keepalive-1] != 0, h)
+		sent := time.UnixMicro(int64(binary.BigEndian.Uint64(data[9:])) + postgresEpoch)
+		reply := data[keepalive-1] != 0
+		if reply && s.requests.showShutdown(sent, s.lease.timeout) {
+			return s.lost(errServerShutdown)
+		}
+		return s.keepalive(pglogrepl.LSN(binary.BigEndian.Uint64(data[1:])), reply, h)
 	}
 	return human("protocol", fmt.Errorf("read from slot %q: invalid replication protocol message of %d bytes after %s", s.slot, len(data), s.received))
 }

@@ -107,7 +107,9 @@ func (s *Stream) awaitVisible(ctx, stop context.Context, t Transaction, h Handle
 		case stop.Err() != nil:
 			s.gate.abandoned = true
 			return errStoppedWhileHolding
-		case shuttingDown(err):
+		case shuttingDown(err), pgsession.IsTimeout(err) && waited >= unreachableLimits*s.cfg.Silence:
+			// Through a pooler, a shutdown looks like logins that time out, and a paused reader cannot tell the two apart.
+			// The check has lost its connection by then and no event flows, so ending the session costs little.
 			return s.lost(cmp.Or(s.status(h.Confirmed()), fmt.Errorf("check whether transaction %d is visible: %w", t.XID, err)))
 		case unanswered && waited < visibility.StallLimit: // too early to report
 		case err != nil:

@@ -18,6 +18,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
+const poolSize = 20
+
 const settings = `[databases]
 * = host=127.0.0.1 port=%d user=postgres
 [pgbouncer]
@@ -25,8 +27,9 @@ listen_addr = 127.0.0.1
 listen_port = %d
 unix_socket_dir =
 auth_type = any
+admin_users = postgres
 pool_mode = %s
-default_pool_size = 20
+default_pool_size = %d
 server_login_retry = 1
 log_connections = 0
 log_disconnections = 0
@@ -45,7 +48,7 @@ func start(t testing.TB, program string, server *pgserver.Server, mode Mode) (ds
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "pgbouncer.ini")
-	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0], mode), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0], mode, poolSize), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-q", file}
