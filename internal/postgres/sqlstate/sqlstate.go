@@ -6,6 +6,9 @@ import (
 	"fmt"
 )
 
+// InsufficientPrivilege is the SQLSTATE of a statement that the role may not run.
+const InsufficientPrivilege = "42501"
+
 // Is reports whether err has the SQLSTATE. The errors of both pgx and lib/pq provide it.
 func Is(err error, code string) bool {
 	var server interface{ SQLState() string }
@@ -23,8 +26,7 @@ func ExplainMissingTable(err error, remedy string) error {
 
 // ExplainDenied appends the remedy to an error about a missing privilege. It returns any other error unchanged.
 func ExplainDenied(err error, remedy string) error {
-	const insufficientPrivilege = "42501"
-	if !Is(err, insufficientPrivilege) {
+	if !Is(err, InsufficientPrivilege) {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, remedy)

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -59,6 +60,7 @@ type connection struct {
 	config    *config
 	conn      *pgx.Conn
 	sequences cursor.SequenceReader
+	started   string // when the stream's server started, which tells it apart from its standbys
 }
 
 // localCommitSQL keeps a commit from waiting for a synchronous standby that may be this relay, whose
@@ -85,12 +87,30 @@ func (c *connection) reconnect(ctx context.Context) error {
 	}
 	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
+	return c.connect(ctx)
+}
+
+var errOtherServer = errors.New("the server has restarted or failed over since the stream began")
+
+// connect opens a connection to the same server as before. On a promoted standby, the positions
+// that the stream has delivered can belong to other rows, which a checkpoint must not cover.
+func (c *connection) connect(ctx context.Context) error {
 	conn, err := c.config.Dial(ctx)
 	if err != nil {
 		return err
 	}
+	var started string
+	if err = conn.QueryRow(ctx, `SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text`).Scan(&started); err != nil {
+		err = fmt.Errorf("identify the server: %w", err)
+	} else if c.started != "" && started != c.started {
+		err = errOtherServer
+	}
+	if err != nil {
+		pgsession.Close(conn) //nolint:errcheck // the first error is the cause
+		return err
+	}
 	pgsession.Close(c.conn) //nolint:errcheck // nothing depends on it
-	c.conn, c.sequences = conn, cursor.SequenceReader{}
+	c.conn, c.sequences, c.started = conn, cursor.SequenceReader{}, started
 	return nil
 }
 

@@ -29,6 +29,8 @@ type faults struct {
 	bypasses bool    // rows miss the stream, and the slot is lost
 	resets   bool    // tables are emptied, and their sequences restarted
 	rejects  float64 // see server
+
+	disconnects bool // see server
 }
 
 // TestRandomHistories checks the invariants of the package comment after every statement.
@@ -39,6 +41,7 @@ func TestRandomHistories(t *testing.T) {
 		"bypassed slot":       {bypasses: true},
 		"reset sequences":     {resets: true},
 		"rejected statements": {bypasses: true, rejects: 0.1},
+		"lost connections":    {bypasses: true, rejects: 0.1, disconnects: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -66,6 +69,7 @@ type history struct {
 
 func newHistory(t *testing.T, seed uint64, f faults) *history {
 	s := &server{random: rand.New(rand.NewPCG(seed, 0)), rejects: f.rejects, outboxes: map[uint32]*outbox{}, end: 10, limit: 10, confirmed: 10}
+	s.disconnects = f.disconnects
 	h := &history{server: s, faults: f, t: t, seed: seed}
 	for _, oid := range tableOIDs {
 		s.outboxes[oid] = &outbox{events: map[int64]*event{}, stored: progress.Row{OID: oid, Start: new(int64), Migrated: true}}
@@ -140,21 +144,29 @@ func (h *history) start(stream Stream) {
 func (h *history) reconnect() {
 	h.unstored = h.acked
 	h.start(Stream{Previous: h.session.Session, Remembered: h.acked})
-	h.step()
+	for lost := -1; lost != h.lostConnections; { // until a step is complete
+		lost = h.lostConnections
+		h.step()
+	}
 	h.unstored = 0
 }
 
 func (h *history) step() {
 	<-time.After(stepEvery)
-	err := h.session.tolerate(h.session.step(h.t.Context()))
+	err := h.session.advance(h.t.Context())
 	h.checkInvariants()
 	if err == nil {
+		return
+	}
+	if h.closed && h.session.rowMissing { // the next session must find that row again
+		h.closed = false
+		h.start(Stream{})
 		return
 	}
 	if !errors.As(err, new(*RecoveryStarted)) {
 		h.failf("%v", err)
 	}
-	if h.faults.rejects == 0 && !h.anyEvent(func(e *event) bool { return e.of.bypasses && e.of.visible && !e.acked }) {
+	if (h.faults.rejects == 0 || h.faults.disconnects) && !h.anyEvent(func(e *event) bool { return e.of.bypasses && e.of.visible && !e.acked }) {
 		h.failf("invariant 3: a recovery started although the stream carries every row")
 	}
 	h.recover()
@@ -309,7 +321,7 @@ func (h *history) confirm() {
 }
 
 func (h *history) checkInvariants() {
-	storing := h.faults.rejects == 0
+	storing := h.faults.rejects == 0 || h.faults.disconnects
 	if storing && (progress.SlotRecord{Limit: h.limit}).Beyond(h.confirmed) {
 		h.failf("invariant 2: the slot is confirmed to %d, beyond the stored limit %d", h.confirmed, h.limit)
 	}

@@ -36,6 +36,8 @@ type runner struct {
 	recover func(context.Context) error // starts a recovery, because a row is missing
 	roundAt time.Time
 	sampled bool // the last step began a round, and the next one compares
+	// rowMissing reports that the stream did not carry a row. Streaming on without a connection would send more events ahead of it.
+	rowMissing bool
 }
 
 // Run keeps the progress rows current while the stream runs. acked must return the position up to
@@ -58,7 +60,7 @@ func (s *Session) Run(ctx context.Context, acked func() pglogrepl.LSN, observe f
 func (r *runner) loop(ctx context.Context, done func() bool) error {
 	for {
 		started := time.Now()
-		if err := r.tolerate(r.step(ctx)); err != nil {
+		if err := r.advance(ctx); err != nil {
 			return err
 		}
 		r.report()
@@ -73,6 +75,15 @@ func (r *runner) loop(ctx context.Context, done func() bool) error {
 			return err
 		}
 	}
+}
+
+// advance takes one step, and returns only an error that must end the session.
+func (r *runner) advance(ctx context.Context) error {
+	err := r.tolerate(r.step(ctx))
+	if err != nil && r.db.broken() && r.claimed && !r.rowMissing {
+		return r.resume(ctx, err)
+	}
+	return err
 }
 
 // starting reports that the session has just begun, and has no checkpoint of its own yet.
@@ -156,6 +167,7 @@ func (r *runner) checkStream(ctx context.Context, acked pglogrepl.LSN) error {
 		r.bypassed = true
 		return nil
 	}
+	r.rowMissing = true
 	if err := r.write(ctx, acked, false); err != nil { // the recovery starts from the stored cursors
 		return err
 	}

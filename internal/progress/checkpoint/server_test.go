@@ -21,6 +21,9 @@ type server struct {
 	between func()
 	// rejects is the share of transactions that fail, as if they met a lock.
 	rejects float64
+	// disconnects makes those transactions lose the connection instead.
+	disconnects, closed bool
+	lostConnections     int
 
 	outboxes  map[uint32]*outbox
 	open      []*transaction
@@ -77,6 +80,7 @@ func (s *server) of(t *cursor.Table) *outbox {
 
 func (s *server) reject() error {
 	if s.random.Float64() < s.rejects {
+		s.closed = s.disconnects
 		return &pgconn.PgError{Code: "55P03"}
 	}
 	return nil
@@ -89,8 +93,16 @@ func (s *server) transact(ctx context.Context, _ time.Duration, do func(context.
 	return do(ctx)
 }
 
-func (s *server) broken() bool                                  { return false }
-func (s *server) reconnect(context.Context) error               { return nil }
+func (s *server) reconnect(context.Context) error {
+	s.between()
+	if s.closed {
+		s.closed = false
+		s.lostConnections++
+	}
+	return nil
+}
+
+func (s *server) broken() bool                                  { return s.closed }
 func (s *server) dropped(context.Context, uint32) (bool, error) { return false, nil }
 
 func (s *server) currentLSN(context.Context) (pglogrepl.LSN, error) { return s.end, nil }

@@ -87,13 +87,12 @@ func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
 func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, error) {
 	dialing, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
 	defer cancel()
-	conn, err := cfg.Dial(dialing)
-	if err != nil {
+	s := newSession(cfg, stream)
+	s.link = &connection{config: &s.cfg}
+	s.db = s.link
+	if err := s.link.connect(dialing); err != nil {
 		return nil, err
 	}
-	s := newSession(cfg, stream)
-	s.link = &connection{config: &s.cfg, conn: conn}
-	s.db = s.link
 	if err := s.begin(ctx); err != nil {
 		s.Close()
 		return nil, err

@@ -2,16 +2,15 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
@@ -71,7 +70,7 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	}
 	err = s.startRecovery(ctx, rows, cause)
 	if s.setupErr != nil && lacksPrivilege(cause, err) && s.cfg.store().CheckWritable(bounded, s.link.conn) == nil {
-		return s.setupErr
+		return fmt.Errorf("cannot recover the events that the replication slot has skipped: %w", s.setupErr)
 	}
 	return err
 }
@@ -79,9 +78,7 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 // lacksPrivilege reports whether the recovery of a replaced slot has failed because the role cannot read an outbox.
 // Streaming on would send new events ahead of those that the slot has skipped, so the relay must stop instead.
 func lacksPrivilege(cause progress.RecoveryCause, err error) bool {
-	const insufficientPrivilege = "42501"
-	rejection, rejected := errors.AsType[*pgconn.PgError](err)
-	return cause == progress.SlotRecreated && rejected && rejection.Code == insufficientPrivilege
+	return cause == progress.SlotRecreated && sqlstate.Is(err, sqlstate.InsufficientPrivilege)
 }
 
 func (s *Session) trackable(rows []progress.Row) []progress.Row {

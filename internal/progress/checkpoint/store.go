@@ -50,7 +50,11 @@ const tableLockTimeout = 200 * time.Millisecond
 // onTable runs do in a transaction. A table that is locked, changed or dropped fails alone.
 func (s *Session) onTable(ctx context.Context, t *table, do func(context.Context) error) error {
 	err := s.db.transact(ctx, tableLockTimeout, do)
-	if t.failure = err; err == nil || s.db.broken() {
+	if t.failure = err; err == nil {
+		return nil
+	}
+	if s.db.broken() {
+		t.due = true // only a visit clears the failure
 		return err
 	}
 	t.failure = fmt.Errorf("the checkpoint of %s is not advancing: %w", t.numbered.Name, err)

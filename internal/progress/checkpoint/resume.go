@@ -1,0 +1,46 @@
+package checkpoint
+
+import (
+	"context"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// resumeTimeout bounds how long a stream runs without a connection for its progress. Meanwhile it
+// confirms nothing, so the slot retains WAL, and a restart would duplicate all of its events.
+const resumeTimeout = 10 * time.Minute
+
+// resume replaces the connection that a step has lost with the given error. It returns that error if the session must end.
+//
+// A new session needs several connections, so ending this one on a full server would stop a healthy stream. The next
+// step repeats the interrupted one. If that had committed unseen, the rows' versions differ, and the session ends after all.
+func (s *Session) resume(ctx context.Context, lost error) error {
+	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
+	defer cancel()
+	for attempt := 1; ctx.Err() == nil; attempt++ {
+		err := s.db.reconnect(ctx)
+		switch {
+		case err == nil:
+			s.cfg.Log.Info().AnErr("cause", lost).Msg("replaced the connection that stores the progress")
+			return nil
+		case !isOverloaded(err):
+			return lost
+		case attempt == 1:
+			s.cfg.Log.Warn().Err(err).AnErr("cause", lost).
+				Msg("lost the connection that stores the progress; events are still relayed, and WAL is retained meanwhile")
+		}
+		if backoff.Sleep(ctx, retryEvery) != nil {
+			break
+		}
+	}
+	return lost
+}
+
+// isOverloaded reports whether a login has failed because the server or its pooler is full or slow.
+func isOverloaded(err error) bool {
+	return replication.Reason(err) == repair.ReasonTooManyConnections || pgsession.IsPoolerFull(err) || pgsession.IsTimeout(err)
+}
