@@ -148,7 +148,7 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 				errs = appendDistinct(errs, &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause})
 			case p.Effect == source.Incomplete:
 				errs = appendDistinct(errs, daemon.Configuration(cause))
-			case p.Effect == source.Untracked:
+			case p.Effect == source.Untracked, p.Effect == source.Unprotected:
 				j.report.Warning(check.Unprotected + cause.Error())
 			case replication.Reason(cause) == repair.ReasonTableUnnamed:
 				j.report.Warning(cause.Error())

@@ -13,6 +13,8 @@ type correction struct {
 	until release.Version
 	steps []step
 	says  string // the current program, instead
+	// where limits it to the states on which the release behaved like this. It may be nil.
+	where func(released behavior) bool
 }
 
 var anySetup = []step{firstSetup, setupAsRelay, setupAsPruner, setupAsAdministrator}
@@ -22,6 +24,10 @@ var correctedResults = []correction{
 	{
 		name:  "a pruner with its own URL ignored the shared sslmode, and did not verify the server",
 		until: release.Fifth, steps: []step{pruning}, says: "failed to verify certificate",
+	},
+	{
+		name:  "if a missing privilege prevented the recovery of a moved slot, the relay sent new events ahead of the skipped ones",
+		until: release.Fifth, steps: []step{relaying}, says: "cannot recover the events that the replication slot has skipped",
 	},
 	{
 		name:  "-setup added the outbox to another relay's publication, which stops that relay",
@@ -39,13 +45,19 @@ var correctedResults = []correction{
 		name:  "-setup accepted the name of another database's slot, which the relay would take if that slot were lost",
 		until: release.Fourth, steps: anySetup, says: "slot names are unique across all databases",
 	},
+	{
+		name:  "-setup reported success although row-level security hid every row from a pruner that was in use",
+		until: release.Fourth, steps: anySetup, says: "the pruner: row-level security on",
+		where: func(released behavior) bool { return len(released.logins[pruning]) > 0 && len(released.pruned) == 0 },
+	},
 }
 
 // correctionOf returns the name of the wrong result that a difference corrects, or "".
-func correctionOf(version release.Version, found difference) string {
+func correctionOf(version release.Version, released behavior, found difference) string {
 	for _, c := range correctedResults {
 		wasWrong := slices.Index(release.All, version) <= slices.Index(release.All, c.until)
-		if wasWrong && slices.Contains(c.steps, found.step) && strings.Contains(found.output, c.says) {
+		applies := c.where == nil || c.where(released)
+		if wasWrong && applies && slices.Contains(c.steps, found.step) && strings.Contains(found.output, c.says) {
 			return c.name
 		}
 	}

@@ -127,7 +127,7 @@ type difference struct {
 
 func (s *script) requireSame(version release.Version, released, current behavior) {
 	for _, found := range differences(released, current) {
-		if name := correctionOf(version, found); name != "" {
+		if name := correctionOf(version, released, found); name != "" {
 			s.t.Logf("corrected result (%s): %s: %s", name, found.step, found.what)
 			continue
 		}

@@ -119,6 +119,9 @@ func (s *script) operate(want *behavior) behavior {
 	log := s.watchLogins()
 	running := s.launch()
 	b.records = s.probe(running, want)
+	if !running.Running() {
+		running.AwaitEnd(s.t, timeout) // its last line may still be in the pipe
+	}
 	b.relayOutput = loggedErrors(running.Stderr())
 	if b.delivers() && !s.deployment.noPruner {
 		b.pruned, b.prunerOutput = s.prunedTables(want)

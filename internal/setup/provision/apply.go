@@ -178,11 +178,17 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, explain(err)
 	}
-	if facts.rows == nil {
-		return nil, replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s",
-			r.conn.Config().User, r.config.Script.Progress, adminAdvice)
+	if facts.rows != nil {
+		return NewPlan(r.config, facts)
 	}
-	return NewPlan(r.config, facts)
+	role := r.conn.Config().User
+	err = replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice)
+	// No change can be planned without those rows. But a deployment may repeat the setup as a program's own role, and
+	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
+	if ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name; ownRole && facts.rowsHidden {
+		return &Plan{Warnings: []string{"the setup can only check the database: " + err.Error()}, Locked: facts.locked, PrunerHasRun: facts.prunerHasRun}, nil
+	}
+	return nil, err
 }
 
 // apply reports whether the steps ran without an unexpected failure.

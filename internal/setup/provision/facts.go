@@ -34,6 +34,8 @@ type Facts struct {
 
 	rows    map[uint32]progress.Registration // by outbox; nil if the current user cannot read them
 	slotRow *progress.Registration           // for a relay whose tables have no position
+	// rowsHidden reports that only row-level security keeps the current user from reading the rows.
+	rowsHidden bool
 	// progressMigrated reports that the progress table has the columns of this release.
 	progressMigrated bool
 	// prunerHasRun reports that the current user sees a pruner's state for one of the outboxes.
@@ -96,6 +98,7 @@ func (f *Facts) readProgress(ctx context.Context, conn *pgx.Conn, c *Config) err
 	}
 	f.progressMigrated = access.Migrated
 	if readable := access.Check(progress.ToRead) == nil; !readable {
+		f.rowsHidden = access.Check(progress.ToPrune) == nil
 		return nil
 	}
 	f.rows = map[uint32]progress.Registration{}

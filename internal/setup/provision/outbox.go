@@ -154,6 +154,9 @@ func (p *planner) mayTrack(t *table) bool {
 		p.needsOperator(fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in %s",
 			t, repair.Option("table.include.list")))
 	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
+		if p.streamsDespitePosition(t) {
+			return t.Position.Sequence != ""
+		}
 		for _, defect := range t.Position.Check(dbstate.ForSetup) {
 			p.addProblem(p.explainPosition(t, defect))
 		}
@@ -168,6 +171,13 @@ func (p *planner) mayTrack(t *table) bool {
 		return true
 	}
 	return false
+}
+
+// streamsDespitePosition reports whether an unusable position may cost only slot recovery. A stream needs no position, but
+// it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
+func (p *planner) streamsDespitePosition(t *table) bool {
+	canGetRow := t.Position.Sequence != ""
+	return p.mayStream() && (p.hasRow(t.OID) || canGetRow)
 }
 
 // explainPosition adds to a defect what the operator must do about it.

@@ -198,6 +198,11 @@ func (p *planner) checkServer() {
 	}
 }
 
+// mayStream reports whether the relay has a slot from which it can stream without polling first.
+func (p *planner) mayStream() bool {
+	return p.streams() && !p.offline && p.slot.State == dbstate.SlotUsable
+}
+
 // tracksPositions decides for all outboxes at once, because a recovery polls all of them.
 func (p *planner) tracksPositions() bool {
 	switch {

@@ -26,7 +26,7 @@ func (p *planner) forPruner(role, privileges string) need {
 
 func (p *planner) addPrunerProblem(err error) {
 	if p.prunerHasRun {
-		p.addProblem(err)
+		p.addProblem(fmt.Errorf("the pruner: %w", err))
 	} else {
 		p.warn("%s: %v", UnusedPruner, err)
 	}
