@@ -234,51 +234,6 @@ func (r *cursorReader) receive(b *burst) error {
 	return nil
 }
 
-// refetch passes on as many of the excess rows as fit into a batch, and returns the others.
-func (r *cursorReader) refetch(ctx context.Context, excess []excessRow) ([]excessRow, error) {
-	count := 1
-	for bytes := excess[0].size; count < len(excess) && bytes+excess[count].size <= batchLimit; count++ {
-		bytes += excess[count].size
-	}
-	batch, err := r.take(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if skipped := r.passed - r.trailing; skipped > 0 {
-		if err := r.conn.Exec(ctx, fmt.Sprintf("MOVE FORWARD %d IN %s", skipped, trailingCursor)).Close(); err != nil {
-			return nil, err
-		}
-	}
-	r.trailing = r.passed + int64(count)
-	err = r.query(ctx, trailingCursor, count, func(values [][]byte) {
-		if r.hash(values) == excess[batch.rows].hash {
-			batch.add(values)
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	if batch.rows != count {
-		return nil, ErrUnstableRows
-	}
-	oversized := len(batch.data) > batchLimit
-	if r.pass(batch); oversized {
-		err = r.releaseBatches(ctx)
-	}
-	return excess[count:], err
-}
-
-// query has no deadline, because the first FETCH from a cursor may sort a whole table.
-func (r *cursorReader) query(ctx context.Context, cursor string, count int, row func([][]byte)) error {
-	result := r.conn.ExecParams(ctx, fetchSQL(cursor, count), nil, nil, nil, nil)
-	for result.NextRow() {
-		row(result.Values())
-	}
-	_, err := result.Close()
-	r.sentAt = time.Now()
-	return err
-}
-
 // pass hands a batch to the caller.
 func (r *cursorReader) pass(batch *rowBatch) {
 	r.passed += int64(batch.rows)

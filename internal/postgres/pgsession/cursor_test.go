@@ -62,9 +62,13 @@ func distant(t *testing.T, db *pgtest.DB, roundTrip time.Duration) (dsn string) 
 type fetchCounter struct {
 	net.Conn
 	inFlight, most atomic.Int64
+	roundTrips     atomic.Int64 // that began with no FETCH in flight
 }
 
 func (c *fetchCounter) Write(p []byte) (int, error) {
+	if c.inFlight.Load() == 0 {
+		c.roundTrips.Add(1)
+	}
 	c.most.Store(max(c.most.Load(), c.inFlight.Add(int64(bytes.Count(p, []byte("FETCH"))))))
 	return c.Conn.Write(p)
 }
@@ -90,6 +94,14 @@ func TestReadRowsFillsALongRoundTrip(t *testing.T) {
 	rows, err := readAll(t.Context(), conn, `SELECT repeat('x', 10000) FROM generate_series(1, 1500)`)
 	if most := counter.most.Load(); err != nil || len(rows) != 1500 || most < 16 || most > 32 {
 		t.Errorf("got %d rows with up to %d requests in flight, want enough for 100 MB/s in bounded memory: %v", len(rows), most, err)
+	}
+
+	// The small rows lead to a FETCH of all the large ones, whose 30 MB are discarded and read again.
+	counter.inFlight.Store(0)
+	counter.roundTrips.Store(0)
+	rows, err = readAll(t.Context(), conn, `SELECT repeat('x', CASE WHEN n <= 100 THEN 1 ELSE 10000 END) FROM generate_series(1, 3100) n`)
+	if trips := counter.roundTrips.Load(); err != nil || len(rows) != 3100 || trips > 20 {
+		t.Errorf("got %d rows of uneven size in %d round trips: %v", len(rows), trips, err)
 	}
 }
 
