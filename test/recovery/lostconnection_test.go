@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,11 +54,19 @@ func TestStreamOutlivesItsSQLConnectionsOnAFullServer(t *testing.T) {
 	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
 	relay := d.Relay().Listening(t)
 	awaitMode(t, relay, "replication")
-	requireStreamOutlives(t, d, relay, func() func() {
+	disconnect := func() func() {
 		d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 0`)
-		d.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'outbox_relay' AND backend_type = 'client backend'`)
+		d.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'outbox_relay' AND backend_type = 'client backend'`)
 		return func() { d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT -1`) }
-	})
+	}
+	requireStreamOutlives(t, d, relay, disconnect)
+
+	// A stop in that state cannot confirm the events, so it must not look like a graceful one.
+	disconnect()
+	d.StartWriting()
+	d.AwaitDelivery()
+	relay.Send(t, syscall.SIGTERM)
+	relay.MustEnd(t, 4, "sent again", "too many connections")
 }
 
 // PgBouncer disconnects a client that has waited for a server connection for query_wait_timeout.

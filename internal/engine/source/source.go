@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -93,20 +94,20 @@ type Source interface {
 var (
 	// ErrDone is returned by Open when snapshot.mode initial_only has nothing left to read.
 	ErrDone = errors.New("nothing left to read")
-	// ErrUnconfirmed is returned by Finish when PostgreSQL did not respond in time.
-	ErrUnconfirmed = errors.New("timed out confirming the final position; unconfirmed events are sent again at the next start")
+	// ErrUnconfirmed is returned by Finish when PostgreSQL was too slow or too full.
+	ErrUnconfirmed = errors.New("cannot confirm the final position; unconfirmed events are sent again at the next start")
 )
 
 // confirmTimeout bounds the storing of a session's final position.
 const confirmTimeout = 3 * time.Second
 
-// confirm stores the final position. A timeout matters only if events were delivered.
+// confirm stores the final position. A slow or full server matters only if events were delivered.
 func (c Consumer) confirm(ctx context.Context, store func(context.Context, replication.Handler) error) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	err := store(ctx, c.Handler)
-	timedOut := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
-	if acked, _ := c.Delivery.Counts(); timedOut && acked > 0 {
+	overloaded := errors.Is(err, os.ErrDeadlineExceeded) || pgsession.IsOverloaded(err)
+	if acked, _ := c.Delivery.Counts(); overloaded && acked > 0 {
 		return fmt.Errorf("%w: %w", ErrUnconfirmed, err)
 	}
 	return err

@@ -60,7 +60,7 @@ type connection struct {
 	config    *config
 	conn      *pgx.Conn
 	sequences cursor.SequenceReader
-	started   string // when the stream's server started, which tells it apart from its standbys
+	started   string // when the first connection's server started, which tells it apart from its standbys
 }
 
 // localCommitSQL keeps a commit from waiting for a synchronous standby that may be this relay, whose

@@ -156,6 +156,11 @@ func (h *history) step() {
 	err := h.session.advance(h.t.Context())
 	h.checkInvariants()
 	if err == nil {
+		for _, t := range h.session.tables {
+			if h.faults.disconnects && t.failure != nil {
+				h.failf("a replaced connection is still reported as a problem: %v", t.failure)
+			}
+		}
 		return
 	}
 	if h.closed && h.session.rowMissing { // the next session must find that row again

@@ -5,9 +5,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // resumeTimeout bounds how long a stream runs without a connection for its progress. Meanwhile it
@@ -17,7 +15,7 @@ const resumeTimeout = 10 * time.Minute
 // resume replaces the connection that a step has lost with the given error. It returns that error if the session must end.
 //
 // A new session needs several connections, so ending this one on a full server would stop a healthy stream. The next
-// step repeats the interrupted one. If that had committed unseen, the rows' versions differ, and the session ends after all.
+// step repeats the interrupted one. If that had committed a checkpoint unseen, the row's version differs, which ends the session.
 func (s *Session) resume(ctx context.Context, lost error) error {
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
@@ -27,7 +25,7 @@ func (s *Session) resume(ctx context.Context, lost error) error {
 		case err == nil:
 			s.cfg.Log.Info().AnErr("cause", lost).Msg("replaced the connection that stores the progress")
 			return nil
-		case !isOverloaded(err):
+		case !pgsession.IsOverloaded(err):
 			return lost
 		case attempt == 1:
 			s.cfg.Log.Warn().Err(err).AnErr("cause", lost).
@@ -38,9 +36,4 @@ func (s *Session) resume(ctx context.Context, lost error) error {
 		}
 	}
 	return lost
-}
-
-// isOverloaded reports whether a login has failed because the server or its pooler is full or slow.
-func isOverloaded(err error) bool {
-	return replication.Reason(err) == repair.ReasonTooManyConnections || pgsession.IsPoolerFull(err) || pgsession.IsTimeout(err)
 }

@@ -25,7 +25,7 @@ func (s *Session) collect(ctx context.Context, acked pglogrepl.LSN) (holding boo
 			continue
 		}
 		err := s.onTable(ctx, t, func(ctx context.Context) error { return s.visit(ctx, t, b) })
-		if b != nil && t.failure == nil {
+		if b != nil && err == nil && t.failure == nil {
 			delete(batches, oid)
 		}
 		if err != nil {
@@ -50,12 +50,12 @@ const tableLockTimeout = 200 * time.Millisecond
 // onTable runs do in a transaction. A table that is locked, changed or dropped fails alone.
 func (s *Session) onTable(ctx context.Context, t *table, do func(context.Context) error) error {
 	err := s.db.transact(ctx, tableLockTimeout, do)
+	if err != nil && s.db.broken() { // the table is not to blame, but its visit must be repeated
+		t.due = true
+		return err
+	}
 	if t.failure = err; err == nil {
 		return nil
-	}
-	if s.db.broken() {
-		t.due = true // only a visit clears the failure
-		return err
 	}
 	t.failure = fmt.Errorf("the checkpoint of %s is not advancing: %w", t.numbered.Name, err)
 	t.due, t.redefined, t.retryAt = true, true, time.Now().Add(retryEvery)

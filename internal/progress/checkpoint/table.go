@@ -234,7 +234,7 @@ func (s *Session) addAcked(ctx context.Context, t *table, b *batch) error {
 func (s *Session) warnIfReused(t *table, positions cursor.Ranges) {
 	for _, r := range positions.Within(1, t.cursor.Done) {
 		for position := r.Lo; position <= r.Hi; position++ {
-			if !t.cursor.Covers(position) {
+			if !t.cursor.Covers(position) || t.unsaved.Contains(position) { // an interrupted visit may have added it
 				continue
 			}
 			if t.reusedLog.Allow(time.Now()) {

@@ -40,6 +40,8 @@ func UntilReplaceable(ctx context.Context, dial pgsession.Dialer) (context.Conte
 	giveUp := onOverdue(func(query context.Context) {
 		if conn := dial.Repeatedly(query); conn != nil {
 			pgsession.Close(conn) //nolint:errcheck // it has shown that the server has room
+		}
+		if query.Err() == nil {
 			cancel(ErrUnanswered)
 		}
 	})
