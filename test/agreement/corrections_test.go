@@ -30,6 +30,10 @@ var correctedResults = []correction{
 		until: release.Fifth, steps: []step{relaying}, says: "cannot recover the events that the replication slot has skipped",
 	},
 	{
+		name:  "-setup promised to send a joining table from its first row, although its position column prevented that",
+		until: release.Fourth, steps: anySetup, says: "the existing rows of a new outbox cannot be sent",
+	},
+	{
 		name:  "-setup added the outbox to another relay's publication, which stops that relay",
 		until: release.Fourth, steps: []step{firstSetup}, says: "which would also receive this relay's events",
 	},

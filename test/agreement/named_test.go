@@ -39,6 +39,7 @@ func ordinaryStates() []state {
 }
 
 func accessStates() []state {
+	const unusableAudit = `CREATE TABLE audit (` + columns + `, position bigint GENERATED ALWAYS AS IDENTITY (CACHE 20) PRIMARY KEY)`
 	return []state{
 		{name: "row-level security on the progress table", history: setUp, damage: []string{progressRLS}, exit: 2, says: []string{"row-level security"}, complete: true},
 		{name: "row-level security on the progress table, checked", common: true, history: setUp, damage: []string{progressRLS}, checkFirst: true,
@@ -49,6 +50,14 @@ func accessStates() []state {
 			plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'truncate')`, createSlot,
 		}, exit: 2, says: []string{"1 existing rows"}},
 		{name: "cached position", sql: []string{plainOutbox, identity + " (CACHE 20)"}, says: []string{"slot recovery is off", "caches"}},
+		{name: "joining table with an unusable position", history: relayed, changes: []string{"table.include.list=public.outbox,public.audit"},
+			tables: []string{"public.outbox", "public.audit"}, damage: []string{unusableAudit},
+			exit: 2, says: []string{"caches 20", "-setup again"}, repeats: true, complete: true},
+		{name: "empty joining table with an unusable position", history: relayed, changes: []string{"table.include.list=public.outbox,public.audit"},
+			tables: []string{"public.outbox", "public.audit"}, damage: []string{unusableAudit}, prepare: func(w *world) { w.empty = true },
+			says: []string{unprotected, "caches 20"}, complete: true},
+		{name: "missing table, and progress that is hidden from the setup", history: relayed, damage: []string{progressRLS}, admin: "$relay",
+			changes: []string{"table.include.list=public.outbox,public.audit"}, exit: 2, refuses: true, says: []string{"cannot read all rows"}, stop: true},
 		{name: "position with an increment, polled", sql: []string{plainOutbox, identity + " (INCREMENT 50)"}, options: []string{polling},
 			exit: 2, says: []string{"increments by 50"}},
 		{name: "no CONNECT", sql: []string{noConnect}, options: []string{"pruner.database.user=$pruner"}, quiet: true, complete: true},

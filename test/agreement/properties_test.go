@@ -101,6 +101,9 @@ func (w *world) firstSetup() bool {
 	case w.stop:
 	case isComplete(out, code):
 		w.verifySetup()
+	case w.repeats:
+		w.runPrintedSQL(out)
+		fallthrough
 	case w.decision != nil:
 		if out, code = w.setup(w.admin); code != 0 {
 			w.t.Fatalf("after the decision, -setup exits with %d:\n%s", code, out)

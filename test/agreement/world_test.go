@@ -68,6 +68,7 @@ type state struct {
 	omits    []string       // not in that output
 	quiet    bool           // that output has no warning
 	decision []string       // options that the operator adds after that output, for a choice that no repair can make
+	repeats  bool           // that output has SQL, after which it says to run -setup again
 	stop     bool           // the state ends with the first command
 	complete bool           // no message excuses a missing event
 	finally  func(w *world) // runs while the relay works

@@ -185,7 +185,9 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	err = replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice)
 	// No change can be planned without those rows. But a deployment may repeat the setup as a program's own role, and
 	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
-	if ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name; ownRole && facts.rowsHidden {
+	ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name
+	lacksOutbox := slices.ContainsFunc(r.config.plainNames(), func(name replication.Name) bool { return !facts.hasTable(name) })
+	if ownRole && facts.rowsHidden && !lacksOutbox {
 		return &Plan{Warnings: []string{"the setup can only check the database: " + err.Error()}, Locked: facts.locked, PrunerHasRun: facts.prunerHasRun}, nil
 	}
 	return nil, err

@@ -135,7 +135,8 @@ func (f *Facts) readContents(ctx context.Context, conn *pgx.Conn, c *Config) err
 	const largeBytes = 8 << 20
 	mayBeFirst := !f.hasProgress() && f.slot.State == dbstate.SlotMissing
 	measured := slices.DeleteFunc(slices.Clone(f.outboxes), func(t *table) bool {
-		return t.Position.Sequence == "" && !c.AddPosition || t.Position.Indexed && !mayBeFirst
+		mayJoinUnusable := !f.hasRow(t.OID) && len(f.rows) > 0 && !t.Position.Meets(dbstate.ForSetup)
+		return (t.Position.Sequence == "" && !c.AddPosition) || (t.Position.Indexed && !mayBeFirst && !mayJoinUnusable)
 	})
 	sequences := make([]uint32, len(measured))
 	for i, t := range measured {

@@ -158,7 +158,11 @@ func (p *planner) mayTrack(t *table) bool {
 			return t.Position.Sequence != ""
 		}
 		for _, defect := range t.Position.Check(dbstate.ForSetup) {
-			p.addProblem(p.explainPosition(t, defect))
+			err := p.explainPosition(t, defect)
+			if p.joinsWithRows(t) {
+				err = fmt.Errorf("the existing rows of a new outbox cannot be sent: %w", err)
+			}
+			p.addProblem(err)
 		}
 	case !t.hasPosition() && !p.AddPosition:
 		p.plan.LacksPosition = append(p.plan.LacksPosition, t.Name)
@@ -176,9 +180,12 @@ func (p *planner) mayTrack(t *table) bool {
 // streamsDespitePosition reports whether an unusable position may cost only slot recovery. A stream needs no position, but
 // it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
 func (p *planner) streamsDespitePosition(t *table) bool {
-	canGetRow := t.Position.Sequence != ""
+	canGetRow := t.Position.Sequence != "" && !p.joinsWithRows(t)
 	return p.mayStream() && (p.hasRow(t.OID) || canGetRow)
 }
+
+// joinsWithRows reports a table whose existing rows are not in the slot, so that only polling can send them.
+func (p *planner) joinsWithRows(t *table) bool { return !p.hasRow(t.OID) && p.joins(t) && !t.neverUsed }
 
 // explainPosition adds to a defect what the operator must do about it.
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
