@@ -83,6 +83,10 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 compat: tools ## Compare with the real Debezium only, byte for byte
 	$(GO) test -p 1 -count=1 -timeout $(TEST_TIMEOUT) ./test/golden ./test/compat/...
 
+.PHONY: releases
+releases: tools ## Compare the programs with those of earlier releases, on every named database state
+	$(GO_TEST) -count=1 -timeout $(TEST_TIMEOUT) -run ReleasesOnNamedStates ./test/agreement -release.all $(ARGS)
+
 .PHONY: patroni
 patroni: ## Run failovers on two real Patroni nodes; needs postgresql-18 or micromamba, and installs the rest
 	@bash .ci/setup patroni

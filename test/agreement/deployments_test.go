@@ -88,7 +88,7 @@ func verifiesServer(prunerHost string) func(*world) {
 	}
 }
 
-// deployments are the named states that CI compares with a release.
+// deployments are the named states on which a release must work.
 func deployments() []deployment {
 	return slices.Concat(guarding(release.Fourth, deploymentsOfRelease4()), guarding(release.Fifth, deploymentsOfRelease5()))
 }

@@ -7,7 +7,7 @@ package agreement_test
 // One state costs about four seconds of CPU for each release. So by default, each of the deployments is compared with
 // the one release that it guards. These commands compare all named states, and generated ones, with every release:
 //
-//	go test ./test/agreement -timeout 1h -run ReleasesOnNamed -release.all
+//	make releases
 //	go test ./test/agreement -timeout 2h -run ReleasesOnGenerated -release.seeds 200
 //	go test ./test/agreement -run ReleasesOnGenerated -first 17 -release.seeds 1
 
