@@ -97,6 +97,26 @@ func streamed(size size, title string, s shape, goals ...goal) comparison {
 	return drained(backlogs, size, title, s, append(goals, faster(nameRelay, nameBoth, 1), faster(nameRelay, nameBaseline, 1))...)
 }
 
+// tableRead sends the rows of the table instead of those in the slot, from a database on another continent.
+func tableRead(title string, args ...string) comparison {
+	who := func(l *lab) []contender {
+		relay := contender{name: nameRelay, ends: true, start: startRelay(l.relay, args...)}
+		list := []contender{relay}
+		for _, c := range l.withBaseline(relay, args...) {
+			list = append(list, c.databaseAt(overseas))
+		}
+		return list
+	}
+	c := drained(databaseDelay, extra, title, shape{rows: 2_000_000, perTxn: 1000, stride: 1, who: who})
+	distant := delayed(nameRelay, overseas)
+	const rowsInFlight = 32 // megabytes, which only a distant database needs
+	c.goals = []goal{
+		faster(distant, delayed(nameBaseline, overseas), 1),
+		atMost(nameRelay, memory, memoryGoal.limit), atMost(distant, memory, memoryGoal.limit+rowsInFlight),
+	}
+	return c
+}
+
 func live(size size, rate int, who func(*lab) []contender, goals ...goal) comparison {
 	run := func(ctx context.Context, l *lab) (*board, error) { return l.flow(ctx, rate, who(l)) }
 	return comparison{section: latency, size: size, title: thousands(float64(rate)) + " events/s", run: run, goals: append(goals, liveGoals...)}
@@ -166,6 +186,8 @@ func catalog() []comparison {
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).streaming)}, distantDatabaseGoals(nameRelay)...),
 		drained(databaseDelay, normal, "distant database, polling",
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).polling, pollingArgs...)}, distantDatabaseGoals(namePolling)...),
+		tableRead("distant database, snapshot", "-snapshot.mode", "always"),
+		tableRead("distant database, resend", "-resend", "true", "-resend.confirm"),
 
 		live(extra, 50, (*lab).live),
 		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4)),

@@ -104,7 +104,7 @@ func (l *lab) withBaseline(relay contender, args ...string) []contender {
 	if l.baseline == "" {
 		return []contender{relay}
 	}
-	return []contender{relay, {name: nameBaseline, needs: relay.needs, start: startRelay(l.baseline, args...)}}
+	return []contender{relay, {name: nameBaseline, needs: relay.needs, ends: relay.ends, start: startRelay(l.baseline, args...)}}
 }
 
 func (l *lab) relays() []contender { return l.withBaseline(l.streaming()) }
@@ -166,6 +166,8 @@ func (l *lab) pollers() []contender {
 const (
 	near = 2 * time.Millisecond
 	far  = 20 * time.Millisecond
+
+	overseas = 80 * time.Millisecond
 )
 
 // distantBroker includes the proxy without a delay, to show what the proxy itself costs.
