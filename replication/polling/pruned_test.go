@@ -17,6 +17,8 @@ func deliveredDB(t *testing.T, last int) *pgtest.DB {
 	db.Exec(t, fmt.Sprintf(`CREATE TABLE outbox (id text, position serial PRIMARY KEY, body text) WITH (autovacuum_enabled = off);
 		INSERT INTO outbox (id, body) SELECT 'old', repeat('x', 150) FROM generate_series(2, %d)`, last))
 	setUp(t, db, standard("public.outbox"))
+	// While an older transaction of another test is open, the relay cannot prove that these rows are old, and would resend them after a reset.
+	await(t, db, `SELECT age(xmin) > age(pg_snapshot_xmin(pg_current_snapshot())::xid) FROM outbox WHERE position = 1`)
 	sendOne(t, db)
 	db.HoldSnapshot(t)
 	return db
