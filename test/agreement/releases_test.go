@@ -105,8 +105,11 @@ func (d deployment) compare(t *testing.T, server *pgserver.Server, version relea
 			t.Fatal("the server's log shows no login of the relay")
 		}
 		t.Logf("the release delivers %q, prunes %q, and logs in as %q", released.records, released.pruned, released.logins)
-		s.useCurrentPrograms()
 		want := released.repeated()
+		if released.repaired { // the current programs meet the repaired database, so the release must be observed on that too
+			want = s.operate(nil).repeated()
+		}
+		s.useCurrentPrograms()
 		s.requireSame(version, want, s.operate(&want))
 	})
 	if released.delivers() && released.setups[firstSetup].code == 0 {

@@ -47,6 +47,8 @@ type behavior struct {
 	backlog []int             // the delivered events that were written before the relay started
 	pruned  []string          // outboxes
 	logins  map[step][]string // each role, and whether it used TLS
+	// repaired reports that the last -setup has changed a database in which not every outbox was delivered.
+	repaired bool
 
 	relayOutput  string
 	prunerOutput string
@@ -143,6 +145,7 @@ func (s *script) operate(want *behavior) behavior {
 		b.setups[setupAsPruner] = s.setupAs("$pruner")
 	}
 	b.setups[setupAsAdministrator] = s.setupAs(cmp.Or(s.admin, "postgres"))
+	b.repaired = len(b.records) < len(s.tables) && !strings.Contains(b.setups[setupAsAdministrator].output, "nothing was changed")
 	return b
 }
 
@@ -178,8 +181,10 @@ func (s *script) poll(want *behavior, done func(context.Context) bool) {
 func (s *script) probe(running *proctest.Relay, want *behavior) map[string]string {
 	records := map[string]string{}
 	var events map[string]int
+	// A relay that cannot deliver every outbox is ready only until it notices that, which may be at once.
+	partial := want != nil && len(want.records) < len(s.tables)
 	s.poll(want, func(ctx context.Context) bool {
-		if events == nil && isReady(ctx, running) {
+		if events == nil && (isReady(ctx, running) || (partial && strings.Contains(running.Stderr(), `"message":"streaming"`))) {
 			events = s.writeByTable()
 		}
 		s.consume()
