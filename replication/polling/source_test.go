@@ -42,6 +42,7 @@ func await(t *testing.T, db *pgtest.DB, sql string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	conn := db.Connect(t)
+	defer conn.Close(ctx) //nolint:errcheck // nothing to commit; pgtest.Buffers waits until no connection is left
 	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
 		var yes bool
 		if err := conn.QueryRow(ctx, sql).Scan(&yes); err != nil {
