@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
@@ -78,8 +79,10 @@ func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sampl
 		s = Sample{At: began}
 		err := s.fill(ctx, c, conn)
 		if _, misconfigured := errors.AsType[*replication.Problem](err); misconfigured {
-			s.Setup = err
-			return nil
+			s.Setup, err = err, nil
+		}
+		if err == nil {
+			visibility.ObserveStalls(ctx, conn)
 		}
 		return err
 	})

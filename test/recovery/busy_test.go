@@ -80,3 +80,25 @@ func TestPollingGivesUpASlowConnectionOnlyForAnother(t *testing.T) {
 	d.AwaitDelivery()
 	relay.AwaitReady(t)
 }
+
+// The monitoring tries to replace its connection during a slow query, and must go on with the old one if that fails.
+func TestPollingSurvivesSlowMonitoringOnAFullServer(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true, Options: []string{"mode=polling"}})
+	relay := d.Relay().Listening(t)
+	d.StartWriting()
+	d.AwaitDelivery()
+	relay.AwaitReady(t)
+
+	d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 0`)
+	locker := d.Connect()
+	if _, err := locker.Exec(d.Context(), `BEGIN; LOCK outbox_relay`); err != nil {
+		t.Fatal(err)
+	}
+	d.Await(`SELECT count(*) = 2 FROM pg_stat_activity WHERE usename = 'outbox_relay' AND wait_event_type = 'Lock' AND now() - query_start > '7 s'`)
+	if _, err := locker.Exec(d.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	d.RequireDelivered()
+	relay.Stop(t)
+}

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -49,29 +47,17 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 func (m *Manager) watchTables(ctx context.Context) {
 	m.newTables.polling()
 	defer background(ctx, m.watchUnusedSlot)()
-	// Between samples, the watcher's connection also serves to look for stalled commits.
-	var conn *pgx.Conn
-	config := *m.cfg.Polling
-	config.Dial = func(ctx context.Context) (_ *pgx.Conn, err error) {
-		conn, err = m.cfg.Polling.Dial(ctx)
-		return conn, err
-	}
-	polling.Watch(ctx, config, sampleInterval, func(sample polling.Sample) {
+	polling.Watch(visibility.WithStallObserver(ctx, m.trackStalledCommits), *m.cfg.Polling, sampleInterval, func(sample polling.Sample) {
 		m.board.update(func(v *view) {
 			v.tableSample = &sample
 			v.sampled(sample.Err)
 		})
-		if sample.Err == nil {
-			m.trackStalledCommits(ctx, conn)
-		}
 	})
 }
 
 // trackStalledCommits reports when the poller's own commits start or stop waiting for a standby.
-func (m *Manager) trackStalledCommits(ctx context.Context, conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, pgsession.DefaultTimeout) // its expiry closes the watcher's connection
-	defer cancel()
-	switch stall, err := visibility.Stalled(ctx, conn); {
+func (m *Manager) trackStalledCommits(stall, err error) {
+	switch {
 	case err != nil:
 		m.cfg.Log.Debug().Err(err).Msg("cannot look for stalled commits")
 	case stall != nil:
