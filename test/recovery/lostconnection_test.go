@@ -62,11 +62,35 @@ func TestStreamOutlivesItsSQLConnectionsOnAFullServer(t *testing.T) {
 	requireStreamOutlives(t, d, relay, disconnect)
 
 	// A stop in that state cannot confirm the events, so it must not look like a graceful one.
+	mark := relay.Mark()
 	disconnect()
+	relay.Await(t, mark, checkpointDisconnected)
 	d.StartWriting()
 	d.AwaitDelivery()
 	relay.Send(t, syscall.SIGTERM)
 	relay.MustEnd(t, 4, "sent again", "too many connections")
+}
+
+// A password that is being rotated rejects new logins too, and leaves the replication connection open.
+func TestStreamOutlivesItsSQLConnectionsWhileLoginsAreRejected(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
+	relay := d.Relay().Listening(t)
+	awaitMode(t, relay, "replication")
+	disconnect := func() func() {
+		d.Exec(`ALTER ROLE outbox_relay NOLOGIN`)
+		d.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'outbox_relay' AND backend_type = 'client backend'`)
+		return func() { d.Exec(`ALTER ROLE outbox_relay LOGIN`) }
+	}
+	requireStreamOutlives(t, d, relay, disconnect)
+
+	mark := relay.Mark()
+	disconnect()
+	relay.Await(t, mark, checkpointDisconnected)
+	d.StartWriting()
+	d.AwaitDelivery()
+	relay.Send(t, syscall.SIGTERM)
+	relay.MustEnd(t, 4, "sent again", "not permitted to log in")
 }
 
 // PgBouncer disconnects a client that has waited for a server connection for query_wait_timeout.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
@@ -94,20 +95,20 @@ type Source interface {
 var (
 	// ErrDone is returned by Open when snapshot.mode initial_only has nothing left to read.
 	ErrDone = errors.New("nothing left to read")
-	// ErrUnconfirmed is returned by Finish when PostgreSQL was too slow or too full.
+	// ErrUnconfirmed is returned by Finish when PostgreSQL was too slow, or has rejected the login.
 	ErrUnconfirmed = errors.New("cannot confirm the final position; unconfirmed events are sent again at the next start")
 )
 
 // confirmTimeout bounds the storing of a session's final position.
 const confirmTimeout = 3 * time.Second
 
-// confirm stores the final position. A slow or full server matters only if events were delivered.
+// confirm stores the final position. A timeout or a failed login matters only if events were delivered.
 func (c Consumer) confirm(ctx context.Context, store func(context.Context, replication.Handler) error) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	err := store(ctx, c.Handler)
-	overloaded := errors.Is(err, os.ErrDeadlineExceeded) || pgsession.IsOverloaded(err)
-	if acked, _ := c.Delivery.Counts(); overloaded && acked > 0 {
+	unavailable := errors.Is(err, os.ErrDeadlineExceeded) || pgsession.IsTimeout(err) || errors.As(err, new(*pgconn.ConnectError))
+	if acked, _ := c.Delivery.Counts(); unavailable && acked > 0 {
 		return fmt.Errorf("%w: %w", ErrUnconfirmed, err)
 	}
 	return err
