@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // sideConn is a Stream's SQL connection, for Describe, the visibility check and the probes. It runs one
@@ -122,7 +123,5 @@ func onlyRow(results []*pgconn.Result, err error) ([][]byte, error) {
 // shuttingDown reports that the server has rejected a connection because it is shutting down. It then
 // waits until the stream has confirmed everything, so a stream that needs a query in order to go on must end.
 func shuttingDown(err error) bool {
-	const cannotConnectNow = "57P03"
-	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && pg.Code == cannotConnectNow
+	return sqlstate.Is(err, sqlstate.CannotConnectNow)
 }

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -182,17 +181,13 @@ func (w *slotWatcher) warnIfSynchronous(slot *start.Slot) {
 
 var errServerShutdown = errors.New("PostgreSQL is shutting down; disconnecting so that it does not wait for the relay")
 
-const (
-	sqlStateCannotConnectNow = "57P03"
-	// shutdownGrace lets an idle stream end by itself.
-	shutdownGrace = 2 * time.Second
-)
+// shutdownGrace lets an idle stream end by itself.
+const shutdownGrace = 2 * time.Second
 
 // yieldToShutdown aborts the stream during a fast shutdown of the server, which waits
 // until all WAL is confirmed. With Kafka unavailable, it would wait forever.
 func (w *slotWatcher) yieldToShutdown(v *view) {
-	pgErr, ok := errors.AsType[*pgconn.PgError](v.slotSample.Err)
-	if !ok || pgErr.Code != sqlStateCannotConnectNow || v.reader == nil || v.slotSample.At.Before(v.openedAt) {
+	if !sqlstate.Is(v.slotSample.Err, sqlstate.CannotConnectNow) || v.reader == nil || v.slotSample.At.Before(v.openedAt) {
 		w.shutdownSince = time.Time{}
 		return
 	}

@@ -6,8 +6,12 @@ import (
 	"fmt"
 )
 
-// InsufficientPrivilege is the SQLSTATE of a statement that the role may not run.
-const InsufficientPrivilege = "42501"
+const (
+	// InsufficientPrivilege is the SQLSTATE of a statement that the role may not run.
+	InsufficientPrivilege = "42501"
+	// CannotConnectNow is the SQLSTATE of a login to a server that is starting or shutting down.
+	CannotConnectNow = "57P03"
+)
 
 // Is reports whether err has the SQLSTATE. The errors of both pgx and lib/pq provide it.
 func Is(err error, code string) bool {

@@ -19,7 +19,6 @@ const resumeTimeout = 10 * time.Minute
 // gone, the stream notices that itself, which ends ctx. The next step repeats the interrupted one. If that had committed
 // a checkpoint unseen, the row's version differs, which ends the session.
 func (s *Session) resume(ctx context.Context, lost error) error {
-	const cannotConnectNow = "57P03" // a server that shuts down waits for the stream
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	for attempt := 1; ctx.Err() == nil; attempt++ {
@@ -28,9 +27,13 @@ func (s *Session) resume(ctx context.Context, lost error) error {
 		case err == nil:
 			s.cfg.Log.Info().AnErr("cause", lost).Msg("replaced the connection that stores the progress")
 			return nil
-		case errors.Is(err, errOtherServer), sqlstate.Is(err, cannotConnectNow), backoff.Sleep(ctx, retryEvery) != nil:
+		case errors.Is(err, errOtherServer), sqlstate.Is(err, sqlstate.CannotConnectNow): // a server that shuts down waits for the stream
 			return lost
-		case attempt == 1: // the stream has outlived the connection
+		}
+		if backoff.Sleep(ctx, retryEvery) != nil {
+			break
+		}
+		if attempt == 1 { // only now has the stream outlived the connection
 			s.cfg.Log.Warn().Err(err).AnErr("cause", lost).
 				Msg("lost the connection that stores the progress; events are still relayed, and WAL is retained meanwhile")
 		}

@@ -12,5 +12,5 @@ import (
 func IsTimeout(err error) bool {
 	// PgBouncer has one SQLSTATE for all of its errors, and names the setting in the message.
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return errors.Is(err, context.DeadlineExceeded) || ok && strings.Contains(pg.Message, "query_wait_timeout")
+	return errors.Is(err, context.DeadlineExceeded) || (ok && strings.Contains(pg.Message, "query_wait_timeout"))
 }
