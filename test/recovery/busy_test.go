@@ -102,3 +102,21 @@ func TestPollingSurvivesSlowMonitoringOnAFullServer(t *testing.T) {
 	d.RequireDelivered()
 	relay.Stop(t)
 }
+
+// A rollback has used the first position, so the relay must know that the table has no older row.
+func TestFirstEventOfANewTableNeedsNoFreeConnection(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
+	relay := d.Relay("-table.include.list", `.*\.outbox`).Listening(t)
+	awaitMode(t, relay, "replication")
+	d.Exec(`CREATE SCHEMA added`)
+	d.SetUp("-table.include.list public.outbox,added.outbox")
+	d.Await(`SELECT checkpoint_at IS NOT NULL AND owner IS NOT NULL AND NOT fresh FROM outbox_relay WHERE outbox = 'added.outbox'::regclass`)
+
+	d.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 0`)
+	insert := `INSERT INTO added.outbox (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), '` + d.AggregateType("public") + `', 'key', 'type', '{}')`
+	d.Exec(`BEGIN; ` + insert + `; ROLLBACK`)
+	d.Exec(insert)
+	d.Await(`SELECT done = 2 FROM outbox_relay WHERE outbox = 'added.outbox'::regclass`)
+}

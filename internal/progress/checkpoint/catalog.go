@@ -76,6 +76,7 @@ func (s *Session) join(ctx context.Context) error {
 			left = true
 			s.ledger.putBack(oid, &batch{replayed: t.unsaved})
 			delete(s.tables, oid)
+			s.gate.withoutOlderRows.Delete(oid)
 		} else if t.state.Publications != s.publications[oid] {
 			t.state.Publications, t.dirty = s.publications[oid], true
 		}
@@ -108,6 +109,9 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 	for _, row := range rows {
 		if row.Owner != s.cfg.Owner {
 			return progress.ErrLeaseLost
+		}
+		if row.State.Predating == 0 {
+			s.gate.withoutOlderRows.Store(row.OID, true)
 		}
 		if numbered := described[row.OID]; numbered != nil {
 			t := newTable(&row, numbered, established, now)

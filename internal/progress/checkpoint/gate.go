@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -25,6 +26,9 @@ type gate struct {
 	loadedAt pglogrepl.LSN
 	rows     []progress.Row
 	passed   map[uint32]bool
+	// withoutOlderRows has the OIDs of the tables that have no unsent rows from before their setup.
+	// Run adds those that join, which spares their first row a connection that a full server would reject.
+	withoutOlderRows sync.Map
 }
 
 // gateTimeout bounds the lookup of a new table's progress row, during which nothing is streamed.
@@ -36,7 +40,8 @@ func (s *Session) checkOlderRows(table uint32, position int64, commit pglogrepl.
 	if g.loadedAt == 0 || g.passed[table] {
 		return nil
 	}
-	if position > 1 && s.ledger.limited() { // a recovery cannot start while progress cannot be stored
+	_, none := g.withoutOlderRows.Load(table)
+	if !none && position > 1 && s.ledger.limited() { // a recovery cannot start while progress cannot be stored
 		rows := g.rows
 		if s.filter.rows[table] == nil && commit >= g.loadedAt { // the table may have been set up since
 			if rows, err = s.reloadRows(); err != nil {
