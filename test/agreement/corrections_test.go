@@ -3,13 +3,15 @@ package agreement_test
 import (
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // correction is a wrong result of some releases. Correcting it is the only excuse for a difference.
 type correction struct {
-	name  string // what the releases did wrong
+	name  string          // what the releases did wrong
+	since release.Version // "" for the first release
 	until release.Version
 	steps []step
 	says  string // the current program, instead
@@ -23,7 +25,7 @@ var anySetup = []step{firstSetup, setupAsRelay, setupAsPruner, setupAsAdministra
 var correctedResults = []correction{
 	{
 		name:  "a pruner with its own URL ignored the shared sslmode, and did not verify the server",
-		until: release.Fifth, steps: []step{pruning}, says: "failed to verify certificate",
+		since: release.Fifth, until: release.Fifth, steps: []step{pruning}, says: "failed to verify certificate",
 	},
 	{
 		name:  "if a missing privilege prevented the recovery of a moved slot, the relay sent new events ahead of the skipped ones",
@@ -59,11 +61,20 @@ var correctedResults = []correction{
 // correctionOf returns the name of the wrong result that a difference corrects, or "".
 func correctionOf(version release.Version, released behavior, found difference) string {
 	for _, c := range correctedResults {
-		wasWrong := slices.Index(release.All, version) <= slices.Index(release.All, c.until)
+		at := slices.Index(release.All, version)
+		wasWrong := slices.Index(release.All, c.since) <= at && at <= slices.Index(release.All, c.until)
 		applies := c.where == nil || c.where(released)
 		if wasWrong && applies && slices.Contains(c.steps, found.step) && strings.Contains(found.output, c.says) {
 			return c.name
 		}
 	}
 	return ""
+}
+
+// Release 4 verified the server, so a pruner that loses the shared CA certificate must differ from it.
+func TestCorrectionsDoNotExcuseALostRootCertificate(t *testing.T) {
+	found := difference{step: pruning, output: "tls: failed to verify certificate: x509: certificate signed by unknown authority"}
+	if name := correctionOf(release.Fourth, behavior{}, found); name != "" {
+		t.Errorf("the difference from release 4 is excused by %q", name)
+	}
 }
