@@ -36,6 +36,10 @@ var correctedResults = []correction{
 		until: release.Fourth, steps: anySetup, says: "the existing rows of a new outbox cannot be sent",
 	},
 	{
+		name:  "-setup published a table again, although its position column prevented the recovery of the events written meanwhile",
+		until: release.Fourth, steps: anySetup, says: "was unpublished cannot be sent",
+	},
+	{
 		name:  "-setup added the outbox to another relay's publication, which stops that relay",
 		until: release.Fourth, steps: []step{firstSetup}, says: "which would also receive this relay's events",
 	},

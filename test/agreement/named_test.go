@@ -40,6 +40,7 @@ func ordinaryStates() []state {
 
 func accessStates() []state {
 	const unusableAudit = `CREATE TABLE audit (` + columns + `, position bigint GENERATED ALWAYS AS IDENTITY (CACHE 20) PRIMARY KEY)`
+	const cacheSequence = `ALTER SEQUENCE outbox_position_seq CACHE 20`
 	return []state{
 		{name: "row-level security on the progress table", history: setUp, damage: []string{progressRLS}, exit: 2, says: []string{"row-level security"}, complete: true},
 		{name: "row-level security on the progress table, checked", common: true, history: setUp, damage: []string{progressRLS}, checkFirst: true,
@@ -56,6 +57,11 @@ func accessStates() []state {
 		{name: "empty joining table with an unusable position", history: relayed, changes: []string{"table.include.list=public.outbox,public.audit"},
 			tables: []string{"public.outbox", "public.audit"}, damage: []string{unusableAudit}, prepare: func(w *world) { w.empty = true },
 			says: []string{unprotected, "caches 20"}, complete: true},
+		{name: "unpublished table with an unusable position", history: relayed,
+			damage: []string{`ALTER PUBLICATION outbox_relay DROP TABLE outbox`, cacheSequence},
+			exit:   2, says: []string{"was unpublished cannot be sent", "caches 20"}, repeats: true, complete: true},
+		{name: "dropped publication with an unusable position", history: relayed, damage: []string{`DROP PUBLICATION outbox_relay`, cacheSequence},
+			exit: 2, says: []string{"was unpublished cannot be sent", "caches 20"}, repeats: true, complete: true},
 		{name: "missing table, and progress that is hidden from the setup", history: relayed, damage: []string{progressRLS}, admin: "$relay",
 			changes: []string{"table.include.list=public.outbox,public.audit"}, exit: 2, refuses: true, says: []string{"cannot read all rows"}, stop: true},
 		{name: "position with an increment, polled", sql: []string{plainOutbox, identity + " (INCREMENT 50)"}, options: []string{polling},

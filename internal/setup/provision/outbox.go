@@ -99,7 +99,7 @@ func (p *planner) planOutbox(t *table) {
 		step.add(Track, "index the position of "+t.String(), p.Script.CreateIndex(t.Name, false))
 	}
 	p.grantOutbox(step, t, tracked || t.isNew())
-	published := p.publish(step, t)
+	published := !p.cannotRecoverUnpublished(t) && p.publish(step, t)
 	if tracked || !p.tracked {
 		p.mark(step, t)
 	}
@@ -161,6 +161,8 @@ func (p *planner) mayTrack(t *table) bool {
 			err := p.explainPosition(t, defect)
 			if p.joinsWithRows(t) {
 				err = fmt.Errorf("the existing rows of a new outbox cannot be sent: %w", err)
+			} else if p.cannotRecoverUnpublished(t) {
+				err = fmt.Errorf("the events that were written while %s was unpublished cannot be sent: %w", t, err)
 			}
 			p.addProblem(err)
 		}
@@ -181,7 +183,14 @@ func (p *planner) mayTrack(t *table) bool {
 // it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
 func (p *planner) streamsDespitePosition(t *table) bool {
 	canGetRow := t.Position.Sequence != "" && !p.joinsWithRows(t)
-	return p.mayStream() && (p.hasRow(t.OID) || canGetRow)
+	return p.mayStream() && !p.cannotRecoverUnpublished(t) && (p.hasRow(t.OID) || canGetRow)
+}
+
+// cannotRecoverUnpublished reports an unpublished table whose position keeps slot recovery from sending the events that
+// the slot lacks. It stays unpublished until that is repaired, because the next plan could not tell that events are missing.
+func (p *planner) cannotRecoverUnpublished(t *table) bool {
+	unusable := t.hasPosition() && !t.Position.Meets(dbstate.ForSetup)
+	return unusable && p.mayStream() && !p.NoRecovery && p.hasRow(t.OID) && (p.publication == nil || p.needsPublishing(t))
 }
 
 // joinsWithRows reports a table whose existing rows are not in the slot, so that only polling can send them.

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
@@ -82,6 +83,8 @@ func (p *planner) planPublication() {
 		if !p.publication.Inserts {
 			p.addProblem(start.NoInserts(name))
 		}
+		return
+	case slices.ContainsFunc(p.wanted, p.cannotRecoverUnpublished):
 		return
 	case p.slot.State == dbstate.SlotUsable:
 		p.warn("slot %q exists without publication %s, so it does not hold the events written meanwhile; "+
