@@ -187,7 +187,7 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
 	ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name
 	lacksOutbox := slices.ContainsFunc(r.config.plainNames(), func(name replication.Name) bool { return !facts.hasTable(name) })
-	if ownRole && facts.rowsHidden && !lacksOutbox {
+	if ownRole && facts.rowsHidden && !lacksOutbox && !facts.hasJoiningTable(r.config.Script.Name) {
 		return &Plan{Warnings: []string{"the setup can only check the database: " + err.Error()}, Locked: facts.locked, PrunerHasRun: facts.prunerHasRun}, nil
 	}
 	return nil, err

@@ -141,3 +141,10 @@ func (f *Facts) hasRow(oid uint32) bool {
 
 // hasProgress reports whether the relay has any row in the progress table.
 func (f *Facts) hasProgress() bool { return len(f.rows) > 0 || f.slotRow != nil }
+
+// hasJoiningTable recognizes an outbox that is not set up, without reading the progress rows: only the others have the
+// relay's mark. A database that release 4 has set up has no marks.
+func (f *Facts) hasJoiningTable(relay string) bool {
+	marked := func(t *table) bool { return t.HasMark(relay) }
+	return slices.ContainsFunc(f.outboxes, marked) && slices.ContainsFunc(f.outboxes, func(t *table) bool { return !marked(t) })
+}
