@@ -155,6 +155,9 @@ func (p *planner) mayTrack(t *table) bool {
 			t, repair.Option("table.include.list")))
 	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
 		if p.streamsDespitePosition(t) {
+			if p.joinsWithRows(t) {
+				p.warn("the existing rows of %s are sent only if the slot still has them; otherwise its events wait until its position is repaired", t)
+			}
 			return t.Position.Sequence != ""
 		}
 		for _, defect := range t.Position.Check(dbstate.ForSetup) {
@@ -182,7 +185,7 @@ func (p *planner) mayTrack(t *table) bool {
 // streamsDespitePosition reports whether an unusable position may cost only slot recovery. A stream needs no position, but
 // it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
 func (p *planner) streamsDespitePosition(t *table) bool {
-	canGetRow := t.Position.Sequence != "" && !p.joinsWithRows(t)
+	canGetRow := t.Position.Sequence != "" && (!p.joinsWithRows(t) || p.isPublishedSinceCreation(t))
 	return p.mayStream() && !p.cannotRecoverUnpublished(t) && (p.hasRow(t.OID) || canGetRow)
 }
 
@@ -193,8 +196,13 @@ func (p *planner) cannotRecoverUnpublished(t *table) bool {
 	return unusable && p.mayStream() && !p.NoRecovery && p.hasRow(t.OID) && (p.publication == nil || p.needsPublishing(t))
 }
 
-// joinsWithRows reports a table whose existing rows are not in the slot, so that only polling can send them.
+// joinsWithRows reports a table whose existing rows may not be in the slot, so that polling must send them.
 func (p *planner) joinsWithRows(t *table) bool { return !p.hasRow(t.OID) && p.joins(t) && !t.neverUsed }
+
+// isPublishedSinceCreation reports a table that entered the publication by itself, so that the slot received all of its rows.
+func (p *planner) isPublishedSinceCreation(t *table) bool {
+	return p.publication != nil && p.publication.AllTables && !p.needsPublishing(t)
+}
 
 // explainPosition adds to a defect what the operator must do about it.
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
