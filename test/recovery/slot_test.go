@@ -57,16 +57,21 @@ func TestRestartsCauseNoRecoveryAndNoDuplicates(t *testing.T) {
 	r.must(r.Judge().ExactlyOnce())
 }
 
+// A checkpoint does not cover its gaps: their events were not yet committed, or not yet acknowledged, when it was stored.
 func TestRecoveryDuplicatesOnlyEventsAfterCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
 	var checkpointed []string
 	r.survive("slot_missing", func() {
 		r.Outage(func() {
-			checkpointed = deployment.Query[[]string](r.Deployment, `SELECT array_agg(id::text) FROM outbox, outbox_relay WHERE position <= done`)
+			checkpointed = deployment.Query[[]string](r.Deployment, `SELECT array_agg(id::text) FROM outbox, outbox_relay
+				WHERE position <= done AND NOT EXISTS (SELECT FROM unnest(gap_lo, gap_hi) gap(lo, hi) WHERE position BETWEEN lo AND hi)`)
 			r.DropSlot()
 		})
 	})
+	if len(checkpointed) == 0 {
+		t.Fatal("the checkpoint covers no event")
+	}
 	report := r.RequireDelivered()
 	for _, duplicate := range report.Repeated {
 		if slices.Contains(checkpointed, duplicate.ID) || duplicate.Times > 2 {
