@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 )
@@ -23,8 +24,12 @@ type audit struct {
 // The judge orders a key's events by their versions, and -verify by their positions. So a key is stale for
 // -verify, and not for the judge, if the two orders end differently.
 func (r *round) mustAgreeWithVerify(ctx context.Context, remaining func(judge.Committed) bool) {
-	found, err := r.verify(ctx)
 	misnumbered, countErr := r.misnumberedKeys(ctx)
+	verify := r.verifyAlone
+	if misnumbered > 0 && len(r.problems) == 0 {
+		verify = r.verifyBesideRelay
+	}
+	found, err := verify(ctx)
 	switch total := found.Total; {
 	case err != nil || countErr != nil:
 		r.fail("run -verify: %v", errors.Join(err, countErr))
@@ -39,9 +44,20 @@ func (r *round) mustAgreeWithVerify(ctx context.Context, remaining func(judge.Co
 	}
 }
 
+func (r *round) verifyAlone(ctx context.Context) (audit, error) { return r.verify(ctx, time.Second) }
+
+// verifyBesideRelay lets -verify decide about keys that look stale. It reports one only after the relay has
+// confirmed a later position, because until then the relay might still repair the key.
+func (r *round) verifyBesideRelay(ctx context.Context) (audit, error) {
+	r.relay.start()
+	defer r.mustStop(ctx)
+	r.mustBeReady(ctx)
+	return r.verify(ctx, confirmTimeout)
+}
+
 // verify connects as the superuser, because a relay that only streams needs no SELECT.
-func (r *round) verify(ctx context.Context) (found audit, err error) {
-	proc, err := r.launch("-verify", "true", "-verify.wait", "1s", "-verify.format", "json", "-database.url", r.stand.postgres.DSN(r.name))
+func (r *round) verify(ctx context.Context, wait time.Duration) (found audit, err error) {
+	proc, err := r.launch("-verify", "true", "-verify.wait", wait.String(), "-verify.format", "json", "-database.url", r.stand.postgres.DSN(r.name))
 	if err != nil {
 		return found, err
 	}
