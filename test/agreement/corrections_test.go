@@ -36,6 +36,11 @@ var correctedResults = []correction{
 		until: release.Fourth, steps: anySetup, says: "the existing rows of a new outbox cannot be sent",
 	},
 	{
+		name:  "if a joining table's position column prevented sending its older rows, the relay skipped them and sent the newer ones",
+		until: release.Fourth, steps: append([]step{relaying}, anySetup...), says: "so events would be sent out of order",
+		where: behavior.skipsAnEvent,
+	},
+	{
 		name:  "-setup published a table again, although its position column prevented the recovery of the events written meanwhile",
 		until: release.Fourth, steps: anySetup, says: "was unpublished cannot be sent",
 	},

@@ -61,6 +61,17 @@ func accessStates() []state {
 			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`, createSlot},
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
 			damage: []string{unusableAudit}, says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
+		{name: "joining table with an unusable position, in a publication for a schema", since: 15, history: relayed,
+			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLES IN SCHEMA public WITH (publish = 'insert')`, createSlot},
+			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
+			damage: []string{unusableAudit}, says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
+		{name: "joining table with an unusable position, and a row that the slot lacks", history: relayed,
+			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
+			damage: []string{unusableAudit}, prepare: func(w *world) {
+				w.write("postgres")
+				w.exec(`ALTER PUBLICATION outbox_relay ADD TABLE audit`)
+			},
+			says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
 		{name: "unpublished table with an unusable position", history: relayed,
 			damage: []string{`ALTER PUBLICATION outbox_relay DROP TABLE outbox`, cacheSequence},
 			exit:   2, says: []string{"was unpublished cannot be sent", "caches 20"}, repeats: true, complete: true},

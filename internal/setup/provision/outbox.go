@@ -185,24 +185,19 @@ func (p *planner) mayTrack(t *table) bool {
 // streamsDespitePosition reports whether an unusable position may cost only slot recovery. A stream needs no position, but
 // it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
 func (p *planner) streamsDespitePosition(t *table) bool {
-	canGetRow := t.Position.Sequence != "" && (!p.joinsWithRows(t) || p.isPublishedSinceCreation(t))
-	return p.mayStream() && !p.cannotRecoverUnpublished(t) && (p.hasRow(t.OID) || canGetRow)
+	return p.mayStream() && !p.cannotRecoverUnpublished(t) && (p.hasRow(t.OID) || t.Position.Sequence != "")
 }
 
 // cannotRecoverUnpublished reports an unpublished table whose position keeps slot recovery from sending the events that
 // the slot lacks. It stays unpublished until that is repaired, because the next plan could not tell that events are missing.
 func (p *planner) cannotRecoverUnpublished(t *table) bool {
 	unusable := t.hasPosition() && !t.Position.Meets(dbstate.ForSetup)
-	return unusable && p.mayStream() && !p.NoRecovery && p.hasRow(t.OID) && (p.publication == nil || p.needsPublishing(t))
+	owesEvents := p.joinsWithRows(t) || p.hasRow(t.OID) && !p.NoRecovery
+	return unusable && owesEvents && p.mayStream() && (p.publication == nil || p.needsPublishing(t))
 }
 
 // joinsWithRows reports a table whose existing rows may not be in the slot, so that polling must send them.
 func (p *planner) joinsWithRows(t *table) bool { return !p.hasRow(t.OID) && p.joins(t) && !t.neverUsed }
-
-// isPublishedSinceCreation reports a table that entered the publication by itself, so that the slot received all of its rows.
-func (p *planner) isPublishedSinceCreation(t *table) bool {
-	return p.publication != nil && p.publication.AllTables && !p.needsPublishing(t)
-}
 
 // explainPosition adds to a defect what the operator must do about it.
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
