@@ -60,18 +60,24 @@ func accessStates() []state {
 		{name: "joining table with an unusable position, in a publication for all tables", history: relayed,
 			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`, createSlot},
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
-			damage: []string{unusableAudit}, says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
+			damage: []string{unusableAudit}, says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
 		{name: "joining table with an unusable position, in a publication for a schema", since: 15, history: relayed,
 			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLES IN SCHEMA public WITH (publish = 'insert')`, createSlot},
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
-			damage: []string{unusableAudit}, says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
+			damage: []string{unusableAudit}, says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
 		{name: "joining table with an unusable position, and a row that the slot lacks", history: relayed,
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
 			damage: []string{unusableAudit}, prepare: func(w *world) {
 				w.write("postgres")
 				w.exec(`ALTER PUBLICATION outbox_relay ADD TABLE audit`)
 			},
-			says: []string{"only if the slot still has them", unprotected, "caches 20"}, complete: true},
+			says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
+		{name: "joining table, without recovery", history: relayed, damage: []string{`CREATE TABLE audit (LIKE outbox INCLUDING ALL)`},
+			changes: []string{"table.include.list=public.outbox,public.audit", "slot.recover=false"}, tables: []string{"public.outbox", "public.audit"},
+			says: []string{"public.audit will not be sent", "-resend"}, omits: []string{"first row"}, finally: resendAudit},
+		{name: "joining table with an unusable position, without recovery", history: relayed, damage: []string{unusableAudit},
+			changes: []string{"table.include.list=public.outbox,public.audit", "slot.recover=false"}, tables: []string{"public.outbox", "public.audit"},
+			says: []string{"public.audit will not be sent", "-resend"}, omits: []string{"first row", "may wait"}, finally: resendAudit},
 		{name: "unpublished table with an unusable position", history: relayed,
 			damage: []string{`ALTER PUBLICATION outbox_relay DROP TABLE outbox`, cacheSequence},
 			exit:   2, says: []string{"was unpublished cannot be sent", "caches 20"}, repeats: true, complete: true},
@@ -93,6 +99,15 @@ func accessStates() []state {
 		{name: "administrator cannot grant REPLICATION", sql: []string{`CREATE ROLE $owner LOGIN CREATEROLE; ALTER DATABASE $db OWNER TO $owner`},
 			admin: "$owner", exit: 2, says: []string{"ADMIN OPTION", "pg_allow_replication"}, complete: true},
 	}
+}
+
+// resendAudit follows the advice for the rows of public.audit that the slot lacks. No event is excused afterwards.
+func resendAudit(w *world) {
+	if out, code := w.relayCommand("-table.include.list", "public.audit", "-resend", "true", "-resend.confirm"); code != 0 {
+		w.t.Fatalf("-resend exits with %d:\n%s", code, out)
+	}
+	w.complete, w.excused = true, 0
+	w.verifyDelivery()
 }
 
 // rejectsHashedPasswords fails at commit, as Neon's control plane does.

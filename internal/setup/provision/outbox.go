@@ -155,8 +155,8 @@ func (p *planner) mayTrack(t *table) bool {
 			t, repair.Option("table.include.list")))
 	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
 		if p.streamsDespitePosition(t) {
-			if p.joinsWithRows(t) {
-				p.warn("the existing rows of %s are sent only if the slot still has them; otherwise its events wait until its position is repaired", t)
+			if p.joinsWithRows(t) && !p.NoRecovery {
+				p.warn("the events of %s may wait until its position is repaired, because the slot may lack its existing rows", t)
 			}
 			return t.Position.Sequence != ""
 		}
@@ -192,7 +192,7 @@ func (p *planner) streamsDespitePosition(t *table) bool {
 // the slot lacks. It stays unpublished until that is repaired, because the next plan could not tell that events are missing.
 func (p *planner) cannotRecoverUnpublished(t *table) bool {
 	unusable := t.hasPosition() && !t.Position.Meets(dbstate.ForSetup)
-	owesEvents := p.joinsWithRows(t) || p.hasRow(t.OID) && !p.NoRecovery
+	owesEvents := !p.NoRecovery && (p.hasRow(t.OID) || p.joinsWithRows(t))
 	return unusable && owesEvents && p.mayStream() && (p.publication == nil || p.needsPublishing(t))
 }
 
@@ -228,7 +228,11 @@ func (p *planner) track(step *Step, t *table) {
 		p.warn("%s was relayed before, but its progress is gone, as after a restore without %s; all of its rows will be sent, "+
 			"including duplicates", t, p.Script.Progress)
 	}
-	if start.Adopt {
+	switch {
+	case p.streams() && p.NoRecovery && p.joinsWithRows(t):
+		p.warn("the existing rows of %s will not be sent unless the slot holds them, because slot recovery is off. "+
+			"To send them, run outbox-relay with %s set to only this table, and -resend true", t, repair.Option("table.include.list"))
+	case start.Adopt:
 		text += ", starting at its first row"
 	}
 	step.add(Track, text, p.Script.Track(t.Name, start))
