@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 
@@ -16,6 +17,7 @@ import (
 // take over. Until then, it calls blocked with what delays that, other than a backlog.
 func (s *Session) Leave(ctx context.Context, acked func() pglogrepl.LSN, blocked func(error)) error {
 	r := &runner{Session: s, acked: acked, recover: s.recoverUnstreamed}
+	var blockedAt time.Time
 	return r.loop(ctx, func() bool {
 		obstacle, based := errors.Join(s.storeErr, s.setupErr), len(s.tables) > 0
 		for _, t := range s.tables {
@@ -28,9 +30,12 @@ func (s *Session) Leave(ctx context.Context, acked func() pglogrepl.LSN, blocked
 			obstacle = WritersOpen(open)
 		}
 		if obstacle != nil {
+			blockedAt = time.Now()
 			blocked(obstacle)
 		}
-		return obstacle == nil && based && passed(s.barrier, acked()) && (s.bypassed || !s.status.At.IsZero())
+		// A comparison leaves out the tables that have failed, so only a later one shows whether polling must repeat their newer rows.
+		compared := s.bypassed || s.status.At.After(blockedAt)
+		return obstacle == nil && based && passed(s.barrier, acked()) && compared
 	})
 }
 
