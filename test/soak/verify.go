@@ -49,7 +49,9 @@ func (r *round) verifyAlone(ctx context.Context) (audit, error) { return r.verif
 // verifyBesideRelay lets -verify decide about keys that look stale. It reports one only after the relay has
 // confirmed a later position, because until then the relay might still repair the key.
 func (r *round) verifyBesideRelay(ctx context.Context) (audit, error) {
-	r.relay.start()
+	if err := r.relay.start(); err != nil {
+		return audit{}, err
+	}
 	defer r.mustStop(ctx)
 	r.mustBeReady(ctx)
 	return r.verify(ctx, confirmTimeout)
