@@ -155,7 +155,7 @@ func (r *round) mode() string {
 	if r.polls.Load() {
 		return polling
 	}
-	return "replication"
+	return streamingMode
 }
 
 func (r *round) relays() []*relay { return []*relay{r.relay, r.standby} }

@@ -13,7 +13,7 @@ func settingsKinds() []*kind {
 		{name: "database-settings", uses: database, weight: 3, do: changeDatabaseSettings},
 		{name: "privilege-revoked", uses: table, weight: 2, halts: true, do: revokeSelect},
 		{name: "row-security", uses: table, weight: 2, halts: true, do: hideRows},
-		{name: "mode-switched", uses: relays, weight: 14, do: switchMode},
+		{name: modeSwitched, uses: relays, weight: 14, do: switchMode},
 	}
 }
 
@@ -50,6 +50,8 @@ func hideRows(ctx context.Context, r *round, f fault) error {
 	return r.steps(ctx, f, `CREATE POLICY even ON outbox USING (position % 2 = 0); ALTER TABLE outbox ENABLE ROW LEVEL SECURITY`,
 		`ALTER TABLE outbox DISABLE ROW LEVEL SECURITY`)
 }
+
+const modeSwitched = "mode-switched"
 
 // switchMode restarts both relays in the other mode, in either order. It may switch back without
 // waiting for the first switch to complete.

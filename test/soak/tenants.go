@@ -13,6 +13,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
 )
 
+const streamingMode = "replication"
+
 // tenantKinds add, drop and lock one tenant while the others are written.
 func tenantKinds() []*kind {
 	uses := slices.Concat(table, catalog, database)
@@ -54,8 +56,15 @@ func addTenant(ctx context.Context, r *round, f fault) error {
 		<-written
 	}()
 	pause(ctx, f.lasts/2)
-	if err := r.setUp(ctx); err != nil {
+	mode := r.mode()
+	if err := r.setUp(ctx, mode); err != nil {
 		return err
+	}
+	// A setup for polling does not publish the table, so a switch to replication would wait for the operator.
+	if mode != streamingMode && r.plan.has(func(k *kind) bool { return k.name == modeSwitched }) {
+		if err := r.setUp(ctx, streamingMode); err != nil {
+			return err
+		}
 	}
 	r.note("%s is set up", guestTable)
 	pause(ctx, f.lasts)
@@ -63,10 +72,10 @@ func addTenant(ctx context.Context, r *round, f fault) error {
 }
 
 // setUp runs -setup past the links. It is retried, because it gives up on a lock.
-func (r *round) setUp(ctx context.Context) error {
+func (r *round) setUp(ctx context.Context, mode string) error {
 	admin := r.stand.postgres.DSN(r.name)
 	return r.withConn(ctx, func(*pgx.Conn) error {
-		setup, err := r.launch("-setup", "-setup.url", admin, "-database.url", strings.Replace(admin, "postgres@", relayRole+"@", 1))
+		setup, err := r.launch("-setup", "-mode", mode, "-setup.url", admin, "-database.url", strings.Replace(admin, "postgres@", relayRole+"@", 1))
 		if err != nil {
 			return err
 		}
