@@ -24,6 +24,7 @@ const (
 	Third  Version = "85919e6"
 	Fourth Version = "83e42e3"
 	Fifth  Version = "a9bb54dd"
+	Sixth  Version = "f54017fa"
 )
 
 // All lists the releases, oldest first.
