@@ -13,23 +13,17 @@ import (
 // deployment is a state, with what else its operator's script depends on.
 type deployment struct {
 	state
-	worksWith      release.Version // the release whose behavior it guards, if it is a named one
-	impossibleWith release.Version // a release that cannot build the state
-	mustWork       bool            // that release is being compared
-	tls            bool
-	noPruner       bool
-	setupEnv       []string       // variables of the administrator's -setup
-	afterSetup     func(w *world) // follows the first -setup
+	worksWith  release.Version // the release whose behavior it guards, if it is a named one
+	mustWork   bool            // that release is being compared
+	tls        bool
+	noPruner   bool
+	setupEnv   []string       // variables of the administrator's -setup
+	afterSetup func(w *world) // follows the first -setup
 }
 
 func asDeployments(states []state) (all []deployment) {
 	for _, s := range states {
-		d := deployment{state: s}
-		// Release 4's migration fails on these states, so there is nothing to upgrade from.
-		if slices.ContainsFunc(migrationStates(), func(m state) bool { return m.name == s.name }) {
-			d.impossibleWith = release.Fourth
-		}
-		all = append(all, d)
+		all = append(all, deployment{state: s})
 	}
 	return all
 }

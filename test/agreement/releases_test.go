@@ -5,7 +5,7 @@ package agreement_test
 // correctedResults has an exception for it.
 //
 // One state costs about four seconds of CPU for each release. So by default, each of the deployments is compared with
-// the one release that it guards. These commands compare all named states, and generated ones, with every release:
+// the one release that it guards. These commands compare all named states, and generated ones, with the two latest:
 //
 //	make releases
 //	go test ./test/agreement -timeout 2h -run ReleasesOnGenerated -release.seeds 200
@@ -31,12 +31,18 @@ import (
 )
 
 var (
-	allNamed     = flag.Bool("release.all", false, "compare every release on every named state")
+	allNamed     = flag.Bool("release.all", false, "compare the two latest releases on every named state")
 	releaseSeeds = flag.Uint64("release.seeds", 0, "number of generated states on which the releases are compared")
 )
 
-// comparedReleases are those that have -setup.
-var comparedReleases = release.All[slices.Index(release.All, release.Fourth):]
+// latestReleases are compared on every state.
+var latestReleases = release.All[len(release.All)-2:]
+
+// isComparedWith reports whether a release is an oracle for the deployment. One that guards the behavior of an older
+// release keeps that oracle, because the later releases need not have had the behavior.
+func (d deployment) isComparedWith(version release.Version) bool {
+	return version == d.worksWith || slices.Contains(latestReleases, version) && (*allNamed || d.worksWith == "")
+}
 
 func TestReleasesOnNamedStates(t *testing.T) {
 	all := deployments()
@@ -70,8 +76,8 @@ func compareAll(t *testing.T, all []deployment) {
 				if d.alone || d.tls || d.since > shared.Major() {
 					server = d.ownServer(t, shared.Major())
 				}
-				for _, version := range comparedReleases {
-					if version != d.impossibleWith && (*allNamed || d.worksWith == "" || d.worksWith == version) {
+				for _, version := range release.All {
+					if d.isComparedWith(version) {
 						t.Run(string(version), func(t *testing.T) { d.compare(t, server, version) })
 					}
 				}

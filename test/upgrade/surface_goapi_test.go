@@ -38,10 +38,7 @@ func supersededAPI(t *testing.T) (entries []string) {
 			listed = append(listed, row[1]+"."+strings.Trim(name, "`"))
 		}
 	}
-	recorded := func(version release.Version) []string {
-		return readEntries(t, filepath.Join("testdata", string(version), "go-api.txt"))
-	}
-	for _, entry := range missing(recorded(release.First), recorded(release.Second)) {
+	for _, entry := range readEntries(t, filepath.Join("testdata", "go-api-only-release-1.txt")) {
 		name, _, _ := strings.Cut(entry, ":")
 		if parent := name[:strings.LastIndex(name, ".")]; slices.Contains(listed, name) || slices.Contains(listed, parent) {
 			entries = append(entries, entry)

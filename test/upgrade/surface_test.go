@@ -13,18 +13,18 @@ import (
 
 var record = flag.String("record", "", "record the surface of this release from its own binaries and source")
 
-// checkSurface fails for each entry of testdata/RELEASE/NAME.txt that the current version lacks. With -record it first
-// rewrites the file of one release, so the current code can never change what is expected of it.
+// checkSurface fails for each entry of testdata/released/NAME.txt that the current version lacks. With -record it first
+// adds the entries of one release. It never removes one, so the current code cannot change what is expected of it.
 func checkSurface(t *testing.T, name string, ofRelease func(release.Version) []string, ofCurrent func(expected []string) []string) {
 	t.Helper()
-	var expected []string
-	for _, version := range release.All {
-		path := filepath.Join("testdata", string(version), name+".txt")
-		if *record == string(version) {
-			writeEntries(t, path, ofRelease(version))
+	path := filepath.Join("testdata", "released", name+".txt")
+	if version := release.Version(*record); version != "" {
+		if !slices.Contains(release.All, version) {
+			t.Fatalf("-record=%s names no release; add it to release.All first", version)
 		}
-		expected = append(expected, readEntries(t, path)...)
+		writeEntries(t, path, append(readEntries(t, path), ofRelease(version)...))
 	}
+	expected := readEntries(t, path)
 	if len(expected) == 0 {
 		t.Fatalf("nothing is recorded for %s", name)
 	}
@@ -48,9 +48,6 @@ func readEntries(t *testing.T, path string) []string {
 
 func writeEntries(t *testing.T, path string, entries []string) {
 	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.WriteFile(path, []byte(strings.Join(sortedSet(entries), "\n")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}

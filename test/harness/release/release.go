@@ -28,7 +28,7 @@ const (
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third, Fourth, Fifth}
+var All = []Version{First, Second, Third, Fourth, Fifth, Sixth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
