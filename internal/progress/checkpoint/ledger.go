@@ -3,7 +3,9 @@ package checkpoint
 import (
 	"cmp"
 	"math"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 
@@ -12,9 +14,12 @@ import (
 
 const (
 	unlimited = pglogrepl.LSN(math.MaxUint64)
-	// maxBatchRanges bounds what is kept for a table that cannot be stored. Forgetting it
-	// costs only duplicates.
-	maxBatchRanges = 50_000
+	// maxBatchRanges bounds what is kept for a table that could not be stored for maxBatchWait, to 8 MB.
+	// Forgetting positions loses no event, but their rows then look missing, and a recovery sends them again.
+	maxBatchRanges = 500_000
+	maxBatchWait   = 2 * time.Minute
+	// maxReusedRows is the number of entries in ledger.inFlight above which a transaction's memory is released.
+	maxReusedRows = 50_000
 )
 
 // ledger follows streamed rows until they are stored, and decides how far the slot may be
@@ -44,6 +49,7 @@ type streamedRows struct {
 
 // batch is the acknowledged rows of one table.
 type batch struct {
+	since      time.Time // when its first row was acknowledged
 	positions  cursor.Ranges
 	replayed   cursor.Ranges // these may be covered already, or even pruned
 	unnumbered pglogrepl.LSN // the last commit of a row without a position, or 0
@@ -75,8 +81,8 @@ func (l *ledger) add(r streamedRows) {
 
 func (l *ledger) batch(table uint32) *batch {
 	b := l.acked[table]
-	if b == nil || len(b.positions) > maxBatchRanges {
-		b = new(batch)
+	if b == nil || (len(b.positions) > maxBatchRanges && time.Since(b.since) > maxBatchWait) {
+		b = &batch{since: time.Now()}
 		l.acked[table] = b
 	}
 	return b
@@ -84,22 +90,35 @@ func (l *ledger) batch(table uint32) *batch {
 
 // settle moves the rows that committed before acked into their batches.
 func (l *ledger) settle(acked pglogrepl.LSN) {
-	n := 0
+	n, additions := 0, make(map[*cursor.Ranges][]cursor.Range)
+	add := func(to *cursor.Ranges, r cursor.Range) {
+		if r.Lo > to.Max() {
+			to.Add(r)
+		} else { // insertions are cheaper together
+			additions[to] = append(additions[to], r)
+		}
+	}
 	for ; n < len(l.inFlight) && l.inFlight[n].commit < acked; n++ {
 		r := l.inFlight[n]
 		b, positions := l.batch(r.table), cursor.Range{Lo: max(r.lo, 1), Hi: r.hi}
 		l.waiting = cmp.Or(l.waiting, r.commit)
 		switch {
 		case r.commit < l.replayUntil:
-			b.replayed.Add(positions)
+			add(&b.replayed, positions)
 		case r.numbered:
-			b.positions.Add(positions)
+			add(&b.positions, positions)
 			b.belowOne = b.belowOne || r.lo < 1
 		default:
 			b.unnumbered = r.commit
 		}
 	}
-	if n > 0 {
+	for to, ranges := range additions {
+		to.Add(ranges...)
+	}
+	switch {
+	case n > maxReusedRows:
+		l.inFlight = slices.Clone(l.inFlight[n:])
+	case n > 0:
 		l.inFlight = l.inFlight[:copy(l.inFlight, l.inFlight[n:])]
 	}
 }
@@ -126,6 +145,9 @@ func (l *ledger) putBack(table uint32, b *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	into := l.batch(table)
+	if !b.since.IsZero() {
+		into.since = b.since
+	}
 	into.positions.Add(b.positions...)
 	into.addReplayed(b.replayed)
 	into.unnumbered, into.belowOne = max(into.unnumbered, b.unnumbered), into.belowOne || b.belowOne

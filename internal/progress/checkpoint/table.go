@@ -203,16 +203,12 @@ func (s *Session) addAcked(ctx context.Context, t *table, b *batch) error {
 		}
 		t.absent.Add(absent...)
 	}
-	acked := b.replayed.Within(1, t.last)
-	acked.Add(fresh...)
+	acked := fresh
+	acked.Add(b.replayed.Within(1, t.last)...)
 	if len(t.cursor.Skipped.Intersect(acked)) > 0 {
 		t.stored.Urgent = true // the skipped ranges are otherwise written with a delay
 	}
-	for _, r := range acked {
-		for position := r.Lo; position <= r.Hi; position++ {
-			t.cursor.AddRow(position)
-		}
-	}
+	t.cursor.AddRows(acked)
 	if len(t.unsaved) < maxBatchRanges {
 		t.unsaved.Add(acked...)
 	}

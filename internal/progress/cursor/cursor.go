@@ -69,6 +69,13 @@ func (c *Cursor) AddRow(position int64) {
 	c.Skipped.Remove(position)
 }
 
+// AddRows is AddRow for each position of a set.
+func (c *Cursor) AddRows(positions Ranges) {
+	c.Advance(positions.Max())
+	c.Gaps.RemoveAll(positions)
+	c.Skipped.RemoveAll(positions)
+}
+
 // Advance turns the positions above Done, up to last, into a gap.
 func (c *Cursor) Advance(last int64) {
 	if last > c.Done {
@@ -80,11 +87,15 @@ func (c *Cursor) Advance(last int64) {
 // CloseGaps moves the gaps up to last into Skipped. If Skipped then has more than limit
 // ranges, the oldest are forgotten, except for the first, which Vacate maintains.
 func (c *Cursor) CloseGaps(last int64, limit int) {
-	c.Skipped.Add(c.Gaps.Within(1, last)...)
+	closed := c.Gaps.Within(1, last)
+	c.Skipped.Add(closed...)
 	c.Gaps.RemoveThrough(last)
 	if excess := len(c.Skipped) - limit; excess > 0 {
 		c.Skipped[excess] = c.Skipped[0]
 		c.Skipped = c.Skipped[excess:]
+	}
+	if len(closed) > limit { // release the memory of a batch job's gaps
+		*c = c.Clone()
 	}
 }
 

@@ -47,6 +47,21 @@ func randomStep(random *rand.Rand, c *cursor.Cursor, m *model) {
 		for n := int64(1); n <= at && m[n] >= skipped; n++ {
 			m[n] = skipped
 		}
+	case 5:
+		var runs []cursor.Range // unsorted; some overlap, and some are empty
+		for range random.IntN(40) {
+			lo := random.Int64N(at) + 1
+			run := cursor.Range{Lo: lo, Hi: min(lo+random.Int64N(3)-1, at)}
+			runs = append(runs, run)
+			for n := run.Lo; n <= run.Hi; n++ {
+				m.change(n, unread, gap)
+				m[n] = covered
+			}
+		}
+		var positions cursor.Ranges
+		positions.Add(runs[:len(runs)/4]...)
+		positions.Add(runs[len(runs)/4:]...)
+		c.AddRows(positions)
 	default:
 		c.AddRow(at)
 		m.change(at, unread, gap)

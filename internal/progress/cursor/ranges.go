@@ -1,6 +1,7 @@
 package cursor
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"strconv"
@@ -46,18 +47,26 @@ func (s Ranges) Max() int64 {
 func (s Ranges) EndingAfter(position int64) Ranges { return s[s.search(position+1):] }
 
 // Within returns a copy of the part of the set from lo to hi.
-func (s Ranges) Within(lo, hi int64) (part Ranges) {
-	for _, r := range s[s.search(lo):] {
-		if r.Lo > hi {
-			break
-		}
-		part.Add(Range{max(r.Lo, lo), min(r.Hi, hi)})
+func (s Ranges) Within(lo, hi int64) Ranges {
+	first, end := s.search(lo), sort.Search(len(s), func(i int) bool { return s[i].Lo > hi })
+	if lo > hi || first >= end {
+		return nil
 	}
+	part := slices.Clone(s[first:end])
+	part[0].Lo = max(part[0].Lo, lo)
+	part[len(part)-1].Hi = min(part.Max(), hi)
 	return part
 }
 
+// fewRanges is the number of ranges that Add inserts one by one.
+const fewRanges = 16
+
 // Add adds the positions of ranges, any of which may be empty.
 func (s *Ranges) Add(ranges ...Range) {
+	if len(ranges) > fewRanges {
+		s.merge(ranges)
+		return
+	}
 	for _, r := range ranges {
 		if r.Len() <= 0 {
 			continue
@@ -68,6 +77,40 @@ func (s *Ranges) Add(ranges ...Range) {
 			r = Range{min(r.Lo, (*s)[end].Lo), max(r.Hi, (*s)[end].Hi)}
 		}
 		*s = slices.Replace(*s, first, end, r)
+	}
+}
+
+// merge is Add for many ranges. Each insertion moves the ranges above it, which would
+// take quadratic time for the interleaved positions of concurrent batch jobs.
+func (s *Ranges) merge(ranges []Range) {
+	byStart := func(a, b Range) int { return cmp.Compare(a.Lo, b.Lo) }
+	unchanged := s.search(slices.MinFunc(ranges, byStart).Lo - 1)
+	*s = append(*s, ranges...)
+	rest := (*s)[unchanged:]
+	slices.SortFunc(rest, byStart)
+	*s = (*s)[:unchanged]
+	for _, r := range rest { // the set grows into rest, but never beyond the range that was just read
+		s.Add(r)
+	}
+}
+
+// RemoveAll removes the positions of another set, in one pass.
+func (s *Ranges) RemoveAll(other Ranges) {
+	if len(other) == 0 {
+		return
+	}
+	first := s.search(other[0].Lo)
+	affected := slices.Clone((*s)[first:])
+	*s = (*s)[:first]
+	for _, r := range affected {
+		for _, removed := range other[other.search(r.Lo):] {
+			if removed.Lo > r.Hi {
+				break
+			}
+			s.Add(Range{r.Lo, removed.Lo - 1})
+			r.Lo = removed.Hi + 1
+		}
+		s.Add(r)
 	}
 }
 
