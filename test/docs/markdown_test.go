@@ -31,7 +31,7 @@ type block struct {
 func documents(t testing.TB) []document {
 	t.Helper()
 	var all []document
-	for _, pattern := range []string{"*.md", "test/*.md", "docs/*.md", "docs/design/*.md", "deploy/*.md", "examples/*/*.md"} {
+	for _, pattern := range []string{"*.md", "test/*.md", "docs/*.md", "docs/design/*.md", "deploy/*.md", "deploy/helm/*.md", "examples/*/*.md"} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("%s: nothing found (%v)", pattern, err)

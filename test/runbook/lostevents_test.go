@@ -13,7 +13,7 @@ import (
 
 const (
 	manualRecovery  = "Manual recovery"
-	withoutRecovery = "Setups without slot recovery"
+	withoutRecovery = "Without recovery"
 	missingEvents   = "Looking for missing events"
 	exitOperator    = 3
 

@@ -46,7 +46,7 @@ func TestProcedures(t *testing.T) {
 
 func findSection(t *testing.T, heading string) *section {
 	t.Helper()
-	sections := readPage(t, pagePath)
+	sections := readProcedures(t)
 	i := slices.IndexFunc(sections, func(s *section) bool { return s.heading == heading })
 	if i < 0 {
 		t.Fatalf("the runbook has no section %q", heading)

@@ -8,7 +8,11 @@ import (
 	"testing"
 )
 
-const pagePath = "../../docs/runbook.md"
+// readProcedures returns the sections of the runbook, and of the recovery page to which it refers.
+func readProcedures(t *testing.T) []*section {
+	t.Helper()
+	return append(readPage(t, "../../docs/runbook.md"), readPage(t, "../../docs/recovery.md")...)
+}
 
 // section is the text under one heading, up to the next heading of any level.
 type section struct {
@@ -75,7 +79,8 @@ func parsePage(text string) []*section {
 func unexecuted(sections []*section) (headings []string) {
 	seen := map[string]bool{}
 	for _, s := range sections {
-		if len(s.blocks) > 0 && (procedures[s.heading] == nil || seen[s.heading]) {
+		tested := procedures[s.heading] != nil || s.heading == recoverySetup
+		if len(s.blocks) > 0 && (!tested || seen[s.heading]) {
 			headings = append(headings, s.heading)
 		}
 		seen[s.heading] = true
@@ -84,7 +89,7 @@ func unexecuted(sections []*section) (headings []string) {
 }
 
 func TestEveryProcedureHasATest(t *testing.T) {
-	for _, heading := range unexecuted(readPage(t, pagePath)) {
+	for _, heading := range unexecuted(readProcedures(t)) {
 		t.Errorf("section %q has commands that no test executes; add it to procedures", heading)
 	}
 }

@@ -6,14 +6,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 )
 
+const recoverySetup = "Set it up"
+
 // The runbook's answer to a lost slot is docs/recovery.md, whose steps are applied to a live table here.
 func TestRecoverySetupGuide(t *testing.T) {
 	t.Parallel()
-	guide := new(section)
-	for _, s := range readPage(t, "../../docs/recovery.md") {
-		guide.blocks = append(guide.blocks, s.blocks...)
-	}
-	o := newManualOperator(t, guide, deployment.Config{})
+	o := newManualOperator(t, findSection(t, recoverySetup), deployment.Config{})
 	o.next()
 	o.relay.Stop(t)
 	o.next()

@@ -32,13 +32,13 @@ func jsonPaths(t reflect.Type, path string) (paths []string) {
 
 func TestEveryStatusFieldIsDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/status-page.md")
+	page, err := os.ReadFile("../../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range jsonPaths(reflect.TypeFor[answer](), "") {
 		if !strings.Contains(string(page), "`"+path+"`") {
-			t.Errorf("docs/status-page.md does not describe %s", path)
+			t.Errorf("docs/metrics.md does not describe %s", path)
 		}
 	}
 }
