@@ -30,8 +30,19 @@ dist: ## Build release archives and packages into dist/; PLATFORMS="linux/amd64 
 	GO=$(GO) VERSION=$(VERSION) bash deploy/packaging/dist.sh
 
 .PHONY: tools
-tools: # Install what the tests need and this machine lacks
+tools: ## Install the Debian packages that make test needs and this machine lacks, with sudo
 	@bash .ci/setup
+
+# Downloads and builds happen here, so that no test's deadline includes them.
+.PHONY: prepare prepare-all
+prepare: tools
+	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
+prepare-all:
+	@bash .ci/setup all
+	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
+
+# The seed of the property tests that use rapid, which would otherwise draw a new one for each run.
+export RAPID_SEED ?= 1
 
 # RACE=1 runs the product's tests, and the relays of the suites that ask for it, with the race detector.
 RACE ?=
@@ -48,28 +59,21 @@ TESTS_AT_ONCE    ?= 6
 # The quick tier has the product's packages without test/slow.txt, and test/quick.txt. The longest packages begin first.
 listed       = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' $(1)))$$'
 PRODUCT      = ./router/kafka ./internal/pruner/prune ./replication/... $$($(GO) list ./... | grep -v /test/)
-QUICK_SUITES = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' test/quick.txt)
-SUITES       = ./test/recovery ./test/compat ./test/exactlyonce ./test/e2e ./test/upgrade ./test/deploy ./test/...
+packages_of  = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' $(1))
+DELIVERY     = ./test/recovery ./test/exactlyonce ./test/e2e ./test/database
+CONCURRENT   = ./router/kafka ./replication/... ./internal/engine/... ./internal/progress/...
+# The suites that have no part of make qualify to themselves.
+OTHER_SUITES = $(DELIVERY) $$($(GO) list ./test/... | grep -vE '/test/(compat|golden|deploy|upgrade)(/|$$)')
 
 # The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
 # A failure does not stop the later commands, so that one run reports all of them.
 # The short packages of make test leave more idle time, so one more of them runs at once.
 .PHONY: test
 test: PACKAGES_AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
-test: tools ## Test every feature against real servers; RACE=1 adds the race detector
-	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare
+test: prepare ## Test every feature against real servers; RACE=1 adds the race detector
 	@status=0; \
 	$(TEST) $(if $(RACE),-race) -skip $(call listed,test/slow.txt) $(PRODUCT) || status=1; \
-	$(TEST) -count=1 -run $(call listed,test/quick.txt) $(QUICK_SUITES) || status=1; \
-	exit $$status
-
-.PHONY: test-all
-test-all: tools ## Run all tests, also those with the real Debezium, earlier releases and packages
-	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
-	@status=0; \
-	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
-	$(TEST) -count=1 $(SUITES) || status=1; \
-	for module in test/deploy/lint test/libraries; do (cd $$module && $(TEST) ./...) || status=1; done; \
+	$(TEST) -count=1 -run $(call listed,test/quick.txt) $(call packages_of,test/quick.txt) || status=1; \
 	exit $$status
 
 .PHONY: docs
@@ -79,13 +83,67 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 	$(GO) test ./test/docs -run TestConfigurationReference -count=1 -args -update
 	$(GO) test ./internal/config/debezium -run TestDocument -count=1 -args -update
 
-.PHONY: compat
-compat: tools ## Compare with the real Debezium only, byte for byte
-	$(GO) test -p 1 -count=1 -timeout $(TEST_TIMEOUT) ./test/golden ./test/compat/...
+# CI runs the next three targets after make check and make test.
+.PHONY: delivery
+delivery: prepare ## Run the tests of delivery, recovery and exactly-once that make test leaves out
+	@$(TEST) -count=1 -skip $(call listed,test/quick.txt) $(DELIVERY)
+
+.PHONY: race-short
+race-short: ## Run the concurrent packages' tests that need no server, with the race detector
+	@$(TEST) -race -short -skip $(call listed,test/slow.txt) $(CONCURRENT)
+
+.PHONY: upgrade
+upgrade: prepare ## Check the released interfaces, and upgrade from and roll back to the previous release
+	@$(TEST) -count=1 -run '^TestReleased|PreviousRelease' -skip '^TestReleasedUnits$$' ./test/upgrade
+
+# The parts run one after another, because several depend on a quiet machine. A failure does not stop the later ones.
+PARTS ?= race releases compat packaging brokers patroni partitions timed soak-release
+
+.PHONY: qualify
+qualify: ## Run everything that a release must pass besides CI, as root; each of PARTS is also a target
+	@failed=; for part in $(PARTS); do CI=true $(MAKE) $$part || failed="$$failed $$part"; done; \
+	[ -z "$$failed" ] || { echo "these parts failed:$$failed" >&2; exit 1; }
+
+.PHONY: test-all
+test-all: suites releases compat packaging ## Run the parts of make qualify that need neither root nor a quiet machine
+
+.PHONY: suites
+suites: prepare-all
+	@status=0; \
+	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
+	$(TEST) -count=1 -skip ReleasesOnNamedStates $(OTHER_SUITES) || status=1; \
+	(cd test/libraries && $(TEST) ./...) || status=1; \
+	exit $$status
+
+.PHONY: race
+race: ## Run all tests that no other part of make qualify has, with the race detector
+	@$(MAKE) suites RACE=1
 
 .PHONY: releases
-releases: tools ## Compare the programs with those of earlier releases, on every named database state
-	$(GO_TEST) -count=1 -timeout $(TEST_TIMEOUT) -run ReleasesOnNamedStates ./test/agreement -release.all $(ARGS)
+releases: prepare-all ## Upgrade from every release, and compare with the two latest on every named database state
+	@status=0; \
+	$(TEST) -count=1 ./test/upgrade || status=1; \
+	$(TEST) -count=1 -run ReleasesOnNamedStates ./test/agreement -release.all || status=1; \
+	exit $$status
+
+.PHONY: compat
+compat: prepare-all ## Compare with the real Debezium byte for byte, and migrate from it
+	@$(TEST) -count=1 ./test/compat/... ./test/golden
+
+.PHONY: packaging
+packaging: prepare-all ## Test the archives, packages, units, manifests, chart, alerts and dashboard
+	@status=0; \
+	$(TEST) -count=1 ./test/deploy || status=1; \
+	(cd test/deploy/lint && $(TEST) -count=1 ./...) || status=1; \
+	exit $$status
+
+TIMED = test/harness/timed/tests.txt
+
+.PHONY: timed
+timed: PACKAGES_AT_ONCE = 1
+timed: TESTS_AT_ONCE = 1
+timed: prepare ## Check the promised times, one test at a time; needs a quiet machine
+	@OUTBOX_TEST_TIMED=1 $(TEST) -count=1 -run $(call listed,$(TIMED)) $(call packages_of,$(TIMED))
 
 .PHONY: patroni
 patroni: ## Run failovers on two real Patroni nodes; needs postgresql-18 or micromamba, and installs the rest
@@ -94,7 +152,8 @@ patroni: ## Run failovers on two real Patroni nodes; needs postgresql-18 or micr
 
 .PHONY: partitions
 partitions: ## Drop packets between the programs and the servers, in network namespaces; needs root
-	@[ "$$(id -u)" -ne 0 ] || bash .ci/setup partitions
+	@[ "$$(id -u)" -eq 0 ] || { echo "make partitions needs root, to create network namespaces" >&2; exit 1; }
+	@bash .ci/setup partitions
 	OUTBOX_TEST_PARTITIONS=1 $(GO) test -v -count=1 -timeout 40m -parallel 10 ./test/partitions $(ARGS)
 
 .PHONY: brokers
@@ -124,6 +183,11 @@ bench: ## Measure the relay beside pg_recvlogical (and Debezium) on servers of i
 .PHONY: soak
 soak: tools ## Run ROUNDS of random faults, starting from SEED; a failing round prints its seed
 	$(GO) run ./test/soak -rounds $(or $(ROUNDS),15) -seed $(or $(SEED),0) $(ARGS)
+
+.PHONY: soak-release
+soak-release: ## Run the soak's fixed seeds, and then 100 new rounds
+	@$(MAKE) soak ARGS=-ci
+	@$(MAKE) soak ROUNDS=100
 
 .PHONY: microbench
 microbench: ## Run the benchmarks of single packages, with allocations

@@ -14,35 +14,22 @@ jobs:
   test:
     name: PostgreSQL ${{ matrix.postgresql }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         postgresql: ["14", "15", "16", "17", "18", "19"]
-    env:
-      # The tests fetch the server's binaries themselves where they are not installed.
-      OUTBOX_TEST_PG_VERSION: ${{ matrix.postgresql }}
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # git describe names the build
+          fetch-depth: 0 # the linter and the upgrade tests need earlier commits
       - uses: actions/setup-go@v5
         with:
           go-version: "1.26.x"
           check-latest: true
-      - uses: actions/setup-java@v4
+      - uses: ./.github/actions/servers
         with:
-          distribution: temurin
-          java-version: "17"
-      - uses: actions/cache@v4
-        with:
-          path: ~/.cache/outbox-relay-test
-          key: servers-${{ matrix.postgresql }}-${{ hashFiles('test/**/pom.xml', 'test/harness/pgserver/*.go') }}
-          restore-keys: servers-${{ matrix.postgresql }}-
-      - name: Install a PgBouncer that supports replication
-        run: |
-          sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y
-          sudo apt-get install -y pgbouncer
+          postgresql: ${{ matrix.postgresql }}
       - run: bash .ci/run
 
   lint:
@@ -50,13 +37,10 @@ jobs:
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # the linter compares with an earlier commit
       - uses: actions/setup-go@v5
         with:
           go-version: "1.26.x"
           check-latest: true
-      - run: make lint
       - name: Workflows
         run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
       - name: Known vulnerabilities

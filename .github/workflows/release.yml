@@ -9,7 +9,13 @@ permissions:
   attestations: write
 
 jobs:
+  qualify:
+    uses: ./.github/workflows/qualify.yml
+    permissions:
+      contents: read
+
   release:
+    needs: qualify
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 // Nothing listens when the producer starts; later the broker is there.
@@ -72,8 +73,9 @@ func TestOutageWhileIdle(t *testing.T) {
 			start, waits := time.Now(), src.waits()
 			fault(c)
 			eventually(t, "not connected", func() bool { return !r.Status().Connected })
-			if took, turns := time.Since(start), src.waits()-waits; took > 10*time.Second || turns > 10 {
-				t.Errorf("it took %v to notice, and %d turns of the loop", took, turns)
+			timed.AtMost(t, "noticing the outage", time.Since(start), 10*time.Second)
+			if turns := src.waits() - waits; turns > 10 {
+				t.Errorf("it took %d turns of the loop to notice", turns)
 			}
 			c.refuse(false)
 			c.links[0].Heal()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 var errStop = errors.New("the test says stop")
@@ -26,8 +27,8 @@ func (r *running) stop(within time.Duration) {
 	if err := r.wait(); !errors.Is(err, errStop) {
 		r.t.Fatalf("Run returned %v, want the cause of the stop", err)
 	}
-	if took := time.Since(start); took > within {
-		r.t.Errorf("the stop took %v", took)
+	if within < deadline { // wait has enforced the deadline
+		timed.AtMost(r.t, "the stop", time.Since(start), within)
 	}
 }
 

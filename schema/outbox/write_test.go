@@ -153,12 +153,12 @@ func TestSequenceRisesInCommitOrder(t *testing.T) {
 	db.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'test_decoding')`, "slot_"+db.Name)
 	aggregates := []string{"a", "b", "c", "d"}
 	var g errgroup.Group
-	for range 4 {
-		write := openPgx(t, db, "")
+	for writer := range uint64(4) {
+		write, random := openPgx(t, db, ""), rand.New(rand.NewPCG(1, writer))
 		g.Go(func() error {
 			for n := range 50 {
 				var events []outbox.Event
-				for _, i := range rand.Perm(len(aggregates))[:1+rand.IntN(len(aggregates))] {
+				for _, i := range random.Perm(len(aggregates))[:1+random.IntN(len(aggregates))] {
 					events = append(events, of(aggregates[i]))
 				}
 				then := commit

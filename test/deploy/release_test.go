@@ -120,7 +120,7 @@ func checkPackageSources(t *testing.T, unpacked string) {
 // The module's URL is redirected to a copy of the committed history.
 func TestGoInstallRelaysAnEvent(t *testing.T) {
 	t.Parallel()
-	need.FullSuite(t, "git")
+	need.History(t, "HEAD")
 	const module = "github.com/outbox-relay/outbox-relay"
 	origin, bin := t.TempDir(), t.TempDir()
 	runIn(t, origin, nil, "git", "init", "--bare", "--initial-branch=main")
@@ -147,7 +147,7 @@ func TestGoInstallRelaysAnEvent(t *testing.T) {
 
 func TestVersionsAgree(t *testing.T) {
 	t.Parallel()
-	need.FullSuite(t, "git")
+	need.History(t, "HEAD")
 	var chart struct {
 		Version    string
 		AppVersion string `yaml:"appVersion"`

@@ -9,6 +9,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 const maxRolloutPause = 3 * time.Second
@@ -45,11 +46,7 @@ func TestRolloutUnderLoad(t *testing.T) {
 				if err := d.Consumer.WaitFor(d.Context(), []judge.Committed{{ID: id}}); err != nil {
 					t.Fatal(err)
 				}
-				pause := time.Since(stopping)
-				t.Logf("delivery paused for at most %s", pause)
-				if pause > maxRolloutPause {
-					t.Errorf("delivery paused for up to %s", pause)
-				}
+				timed.AtMost(t, "the pause in delivery", time.Since(stopping), maxRolloutPause)
 				d.AwaitDelivery()
 			}
 			if err := d.Judge().ExactlyOnce(); err != nil {

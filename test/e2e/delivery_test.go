@@ -6,7 +6,6 @@ import (
 	"os"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
@@ -105,14 +104,14 @@ func fits(t testing.TB, p *proctest.Relay) {
 	}
 }
 
-// seedVariable repeats a run of a test that draws lots.
+// seedVariable selects another seed for a randomized test.
 const seedVariable = "OUTBOX_TEST_SEED"
 
 // again runs relays one after the other while rows are written. Each is ended at a point drawn by lot: some right after
 // their start, some once they have sent a number of records.
 func again(t *testing.T, times int, end func(r *rig, p *proctest.Relay) *proctest.Relay) judge.Report {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := uint64(1)
 	if given, err := strconv.ParseUint(os.Getenv(seedVariable), 10, 64); err == nil {
 		seed = given
 	}

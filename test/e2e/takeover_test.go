@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 const waitingMessage = "waiting for the replication slot"
@@ -48,9 +49,7 @@ func TestSpareTakesOver(t *testing.T) {
 			left := time.Now()
 			first.Send(t, test.leave)
 			spare.Await(t, 0, "streaming")
-			if took := time.Since(left); took > test.within {
-				t.Errorf("the spare took over after %v", took)
-			}
+			timed.AtMost(t, "the takeover", time.Since(left), test.within)
 			rows = append(rows, r.insert(t, "a", "b")...)
 			if test.leave == syscall.SIGSTOP {
 				mark := first.Mark()

@@ -15,7 +15,7 @@ import (
 )
 
 func main() {
-	slow := flag.Bool("slow", false, "also prepare what only make test-all needs")
+	slow := flag.Bool("slow", false, "also prepare what only make qualify needs")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -29,7 +29,6 @@ func quickSteps() []step {
 		steps = append(steps, step{name: fmt.Sprint("PostgreSQL ", major), run: postgres(major)})
 	}
 	steps = append(steps,
-		step{name: "pg_upgrade and pg_dump", run: completePostgres},
 		step{name: "Apache Kafka", run: func(ctx context.Context) error { return kafkaserver.Prepare(ctx, kafkaserver.Config{}) }},
 		step{name: "Apicurio Registry", run: find(apicurio.Fetch)},
 		step{name: "PgBouncer with replication", run: find(pooler.FindWithReplication), optional: true},
@@ -42,10 +41,11 @@ func quickSteps() []step {
 	return steps
 }
 
-// slowSteps prepare what make test-all adds.
+// slowSteps prepare what make qualify adds.
 func slowSteps() []step {
 	steps := []step{
 		{name: "Debezium", run: find(debezium.Fetch)},
+		{name: "pg_upgrade and pg_dump", run: completePostgres},
 		{name: "Helm", run: find(helm.Build)},
 		{
 			name:     "Prometheus",

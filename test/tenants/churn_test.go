@@ -15,6 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -58,10 +59,8 @@ func TestTenantsComeAndGo(t *testing.T) {
 			}
 			report := r.judgeAfter(stop, ended)
 			r.must(report.AtLeastOnce())
-			t.Logf("the longest pause was %s of %s allowed; %s", load.longest, limit, report)
-			if load.longest > limit {
-				t.Errorf("the steady tenants paused for %s, more than %s", load.longest, limit)
-			}
+			t.Log(report)
+			timed.AtMost(t, "the longest pause of the steady tenants", load.longest, limit)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -91,9 +92,8 @@ func TestLastWords(t *testing.T) {
 	p := newPage(f)
 	url, _ := serve(t, p)
 	began := time.Now()
-	if p.Linger(); time.Since(began) > every {
-		t.Error("it waits although nobody watches")
-	}
+	p.Linger()
+	timed.AtMost(t, "lingering while nobody watches", time.Since(began), every)
 	ask(t, url+"/status?since=0")
 	f.set(endedLost)
 	began = time.Now()

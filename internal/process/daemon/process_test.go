@@ -8,12 +8,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv"
 )
 
 // child is the variable that makes the test binary play a daemon.
@@ -25,7 +25,6 @@ func TestRealSignals(t *testing.T) {
 		daemon.Main("child", func(ctx context.Context, p daemon.Process) error { return playDaemon(ctx, p, mode) })
 	}
 	t.Parallel()
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the processes would inherit that it is ignored
 	tests := []struct {
 		mode    string
 		signals []syscall.Signal

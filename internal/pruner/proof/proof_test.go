@@ -17,7 +17,7 @@ func TestProvenInSQL(t *testing.T) {
 	t.Parallel()
 	conn := pgtest.NewDB(t).Connect(t)
 	known, limited := relation(t, conn, "known"), relation(t, conn, "limited")
-	seed := rand.Uint64()
+	const seed = 1
 	r := rand.New(rand.NewPCG(seed, 2))
 	for range 300 {
 		newest := proof.XID(1000 + r.Uint64N(3<<32))

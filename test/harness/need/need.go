@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // tools and servers must not depend on the user's shell
 )
 
 // FullSuite skips the test under -short, which must pass quickly with Go alone. dependency names the server or tool

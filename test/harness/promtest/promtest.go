@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -19,8 +20,19 @@ func Find(ctx context.Context, name string) (string, error) {
 	if path, err := exec.LookPath(name); err == nil {
 		return path, nil
 	}
-	dir, err := cachedir.Entry(ctx, "debian-prometheus", unpack)
-	return filepath.Join(dir, "usr", "bin", name), err
+	path, err := findInPackage(ctx, "prometheus", name)
+	if errors.Is(err, fs.ErrNotExist) { // since Debian 13, promtool has a package of its own
+		return findInPackage(ctx, name, name)
+	}
+	return path, err
+}
+
+func findInPackage(ctx context.Context, pkg, program string) (string, error) {
+	dir, err := cachedir.Entry(ctx, "debian-"+pkg, func(ctx context.Context, dir string) error { return unpack(ctx, pkg, dir) })
+	if err != nil {
+		return "", err
+	}
+	return exec.LookPath(filepath.Join(dir, "usr", "bin", program))
 }
 
 // Tool is Find for a test.
@@ -35,20 +47,20 @@ func Tool(t testing.TB, name string) string {
 }
 
 // unpack fills dir with the files of Debian's package.
-func unpack(ctx context.Context, dir string) error {
+func unpack(ctx context.Context, pkg, dir string) error {
 	for _, tool := range []string{"apt-get", "dpkg-deb"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return fmt.Errorf("fetch Debian's package prometheus: %w", err)
+			return fmt.Errorf("fetch Debian's package %s: %w", pkg, err)
 		}
 	}
-	download := exec.CommandContext(ctx, "apt-get", "-q", "-o", "APT::Sandbox::User=root", "download", "prometheus")
+	download := exec.CommandContext(ctx, "apt-get", "-q", "-o", "APT::Sandbox::User=root", "download", pkg)
 	download.Dir = dir
 	if out, err := download.CombinedOutput(); err != nil {
-		return fmt.Errorf("apt-get download prometheus: %w: %s", err, out)
+		return fmt.Errorf("apt-get download %s: %w: %s", pkg, err, out)
 	}
-	packages, err := filepath.Glob(filepath.Join(dir, "prometheus_*.deb"))
+	packages, err := filepath.Glob(filepath.Join(dir, pkg+"_*.deb"))
 	if err != nil || len(packages) == 0 {
-		return errors.Join(err, errors.New("apt-get download prometheus left no package"))
+		return errors.Join(err, fmt.Errorf("apt-get download %s left no package", pkg))
 	}
 	if out, err := exec.CommandContext(ctx, "dpkg-deb", "-x", packages[0], dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("unpack %s: %w: %s", packages[0], err, out)

@@ -45,10 +45,7 @@ func Pruner(t testing.TB, version Version) string {
 // Source returns a directory with the release's source tree. Tests must not modify it.
 func Source(t testing.TB, version Version) string {
 	t.Helper()
-	need.FullSuite(t, "an earlier release")
-	if _, err := run(t.Context(), "", "git", "cat-file", "-e", string(version)+"^{commit}"); err != nil {
-		need.Missing(t, "release %s is not in the git history (run git fetch --unshallow): %v", version, err)
-	}
+	need.History(t, string(version))
 	dir, err := cachedir.Entry(t.Context(), "release-"+string(version), version.build)
 	if err != nil {
 		t.Fatalf("build release %s: %v", version, err)
