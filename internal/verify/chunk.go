@@ -8,13 +8,13 @@ import (
 	"sort"
 )
 
-// event is what an audit keeps of a row: 72 bytes, without pointers and without anything of its payload but hashes.
+// event is what an audit keeps of a row: 80 bytes, without pointers and without anything of its payload but hashes.
 type event struct {
 	id         uint64 // hash of the id header
 	key        uint64 // hash of topic and key
 	rank       int64
 	row        uint32 // its index in scan order
-	content    uint32 // hash of key, value and headers
+	content    content
 	txn        uint32
 	created    uint32
 	target     uint32 // index into audit.targets
@@ -28,11 +28,13 @@ type sighting struct {
 	lastRecord uint64 // the number of its last record
 	arrivedIn  uint32 // the partition of that first record, as an index into audit.targets
 
-	found        bool // a record has its id
-	equal        bool // and one such record has its content
+	match        match // the best of its records
 	deadLettered bool
 	resentLast   bool // -resend wrote its last record
 }
+
+// found reports that a record has the event's id.
+func (s *sighting) found() bool { return s.match != noRecord }
 
 // eventOrder is an order in which an audit visits its events.
 type eventOrder int

@@ -103,7 +103,7 @@ func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
 			e.deadLettered = true
 			a.census.setOwned(d)
 		}
-		if e.found {
+		if e.found() {
 			continue
 		}
 		if !e.deadLettered && !d.foreign {
@@ -133,7 +133,7 @@ func (a *audit) ownersOf(d *deadLetter) (owners []*event) {
 		if !a.standsFor(d, e) {
 			continue
 		}
-		if !e.found && !e.deadLettered {
+		if !e.found() && !e.deadLettered {
 			e.deadLettered = true
 			return []*event{e} // it stands for one row
 		}

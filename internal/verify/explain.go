@@ -28,6 +28,7 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		t.OrderKnown = t.order == DeclaredOrder
 		t.OnlyInKafka = max(0, t.records-t.hits)
 		t.Read, t.ReadAll = t.rangesRead()
+		t.headerNotes = t.contextNotes()
 		report.add(t.TopicReport)
 	}
 	report.changedDeadLetter = a.changedDeadLetter && report.Total.Missing+report.Total.Undecidable > 0
@@ -93,6 +94,9 @@ func (t *topic) tally(v verdict) {
 		t.Missing++
 	case different:
 		t.Different++
+	case differentHeaders:
+		t.Different++
+		t.differentHeaders++
 	case stale:
 		t.Stale++
 	case deadLettered:
@@ -109,7 +113,7 @@ func (t *topic) tally(v verdict) {
 // addExample prefers different rows for which Kafka's version was sampled.
 func (a *audit) addExample(ctx context.Context, t *topic, n int, v verdict, row *Row) error {
 	at, sampled := a.differences[uint32(n)]
-	if t.named[v] == maxExamples || (v == different && !sampled && t.samples > 0) {
+	if t.named[v] == maxExamples || (verdictNames[v].result == Different && !sampled && t.samples > 0) {
 		return nil
 	}
 	t.named[v]++

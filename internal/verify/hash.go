@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/router"
 )
@@ -16,10 +17,10 @@ const ResentHeader = "__outbox_relay.resent"
 // volatileHeader reports whether a header depends on the process that sent the record, not only on the row.
 func volatileHeader(name string) bool {
 	switch name {
-	case ResentHeader, "__debezium.context.runId", "__debezium.oldkey", "traceparent", "tracestate", "baggage":
+	case ResentHeader, "__debezium.oldkey", "traceparent", "tracestate", "baggage":
 		return true
 	}
-	return false
+	return strings.HasPrefix(name, contextHeaderPrefix)
 }
 
 // hasher has a random seed, so a collision does not recur in the next audit.
@@ -59,16 +60,6 @@ func (h hasher) key(t *topic, key []byte) uint64 { return h.chain(uint64(t.anyPa
 func (h hasher) value(value []byte) uint64 {
 	before, after := h.envelope.cutName(value)
 	return h.chain(maphash.Bytes(h.seed, before), after)
-}
-
-func (h hasher) content(rec *router.Record) uint32 {
-	sum := h.chain(h.value(rec.Value), rec.Key)
-	for _, header := range rec.Headers {
-		if !volatileHeader(header.Key) {
-			sum = h.chain(sum^maphash.String(h.seed, header.Key), header.Value)
-		}
-	}
-	return uint32(sum)
 }
 
 // digest has a hash for each part of a record, by the part's name in the report.

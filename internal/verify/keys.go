@@ -32,9 +32,9 @@ type keyHistory struct {
 // add takes the key's events in the order byKey.
 func (h *keyHistory) add(e *event) {
 	h.events++
-	h.absent = h.absent || !e.found
-	h.unexplained = h.unexplained || !e.equal && (e.found || !e.deadLettered)
-	if !e.found {
+	h.absent = h.absent || !e.found()
+	h.unexplained = h.unexplained || (e.match != identical && (e.found() || !e.deadLettered))
+	if !e.found() {
 		return
 	}
 	h.found, h.newest, h.hadDeadLetter = true, *e, h.hadDeadLetter || e.deadLettered

@@ -8,12 +8,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
-// record is what an audit keeps of a Kafka record until it is matched: 56 bytes, without pointers.
+// record is what an audit keeps of a Kafka record until it is matched: 64 bytes, without pointers.
 type record struct {
 	id      uint64
 	key     uint64
 	number  uint64 // counts the records that were read, from 1
-	content uint32
+	content content
+	context contextHeaders
 	place   recordPlace
 }
 
@@ -143,7 +144,7 @@ func (a *audit) addRecord(t *topic, p *partition, offset int64, rec *router.Reco
 	if !r.place.resent {
 		p.edge.noteTimestamp(rec.Timestamp)
 	}
-	r.id, r.content = a.hasher.id(id), a.hasher.content(rec)
+	r.id, r.content, r.context = a.hasher.id(id), a.hasher.content(rec), contextHeadersOf(rec)
 	if a.spill != nil {
 		a.spill.records.add(bucketOf(r.id), r)
 	} else {
@@ -169,10 +170,11 @@ func (a *audit) matchRecord(r *record) {
 		return
 	}
 	t.hits++
-	if e.found {
+	t.recordsByContext[r.context]++
+	if e.found() {
 		t.Duplicates++
 	}
-	e.found, e.lastRecord, e.resentLast = true, r.number, at.resent
+	e.lastRecord, e.resentLast = r.number, at.resent
 	if e.target != at.partition && e.target != t.anyPartition {
 		t.OtherPartition++
 	}
@@ -180,8 +182,8 @@ func (a *audit) matchRecord(r *record) {
 		e.arrival, e.arrivedIn = r.number, at.partition
 		t.noteClock(e, at.timestamp)
 	}
-	if !e.equal {
-		e.equal = r.content == e.content
+	if e.match != identical {
+		e.match = max(e.match, e.content.compare(r.content))
 		a.sampleDifference(t, e, at)
 	}
 	if a.located != nil {
@@ -195,10 +197,10 @@ func (a *audit) sampleDifference(t *topic, e *event, at recordPlace) {
 	const spares = 10_000
 	_, sampled := a.differences[e.row]
 	switch {
-	case e.equal && sampled:
+	case e.match == identical && sampled:
 		delete(a.differences, e.row)
 		t.samples--
-	case !e.equal && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
+	case e.match != identical && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
 		a.differences[e.row] = at
 		t.samples++
 	}

@@ -70,6 +70,9 @@ type TopicReport struct {
 	// ReadAll says that the whole topic was read. Otherwise, the counts of records cover only the ranges in Read.
 	ReadAll bool          `json:"read_all"`
 	Read    []OffsetRange `json:"read,omitempty"`
+
+	differentHeaders int // the different events that only lack a header or have a further one
+	headerNotes      []string
 }
 
 // OffsetRange is the part of a partition that was read. It includes both offsets.

@@ -156,7 +156,11 @@ func (t *TopicReport) notes() (lines []string) {
 	if t.OtherPartition > 0 {
 		lines = append(lines, fmt.Sprintf("%d in another partition than the relay would choose: the key, partitioner or partition count differs", t.OtherPartition))
 	}
-	return lines
+	if t.differentHeaders > 0 {
+		lines = append(lines, fmt.Sprintf("%d different only because a header was added or removed: they were delivered, and need no resend. "+
+			"If you changed the headers on purpose, select the rows that were written since, or verify the older rows with the earlier options", t.differentHeaders))
+	}
+	return append(lines, t.headerNotes...)
 }
 
 func (r *Report) writeEvents(w io.Writer) {

@@ -27,6 +27,7 @@ type topic struct {
 	order   Order             // how far the ranks of its rows can be trusted
 	inChunk bool              // the current chunk has rows for it
 	named   [verdictCount]int // its examples in the report
+	context contextHeaders    // that the relay would send
 	observed
 }
 
@@ -35,6 +36,8 @@ type observed struct {
 	records int // in its latest read
 	hits    int // records that belong to a row, over all chunks
 	samples int // its entries in audit.differences
+
+	recordsByContext [contextKinds]int // of the hits
 
 	truncated     bool  // a partition's log start offset is above 0
 	compacted     bool  // it is compactable, and offsets are unaccounted for
@@ -92,6 +95,9 @@ func (a *audit) topicOf(ctx context.Context, row *Row) (*topic, error) {
 	}
 	t := &topic{table: row.Table, order: row.Table.Order}
 	t.Topic = strings.Clone(topicName(row))
+	if row.Record != nil {
+		t.context = contextHeadersOf(row.Record)
+	}
 	t.anyPartition = a.addTarget(target{topic: t})
 	a.topics[t.Topic] = t
 	return t, a.describe(ctx, t)

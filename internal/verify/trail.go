@@ -67,7 +67,7 @@ func (t *triage) searchPartition(ctx context.Context, p *partition, candidates [
 	}
 	var rec router.Record
 	for _, sought := range candidates {
-		if sought.found {
+		if sought.found() {
 			continue
 		}
 		start, err := t.cfg.Kafka.OffsetAt(ctx, p.Partition, time.UnixMilli(sought.since))
@@ -77,7 +77,7 @@ func (t *triage) searchPartition(ctx context.Context, p *partition, candidates [
 		unread.Start = max(unread.Start, start-searchMargin)
 		var lastOfInterest int64
 		err = t.cfg.Kafka.Read(ctx, p.Partition, unread, func(fetched kafkaread.Record) error {
-			if sought.found && fetched.Offset > lastOfInterest+searchMargin {
+			if sought.found() && fetched.Offset > lastOfInterest+searchMargin {
 				return errFarEnough
 			}
 			t.meter.countRecord()
@@ -85,7 +85,7 @@ func (t *triage) searchPartition(ctx context.Context, p *partition, candidates [
 			convert(fetched, &rec)
 			resent := rec.Header(ResentHeader) != nil
 			for _, c := range byID[t.hasher.id(rec.ID())] {
-				c.found, lastOfInterest = true, fetched.Offset
+				c.match, lastOfInterest = onlyID, fetched.Offset
 				if !resent {
 					c.arrival = 1 // only whether there is one matters
 				}

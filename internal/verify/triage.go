@@ -50,7 +50,7 @@ type candidate struct {
 	trail   *keyTrail
 }
 
-func (c *candidate) closed() bool { return c.found && !c.trail.unfinished }
+func (c *candidate) closed() bool { return c.found() && !c.trail.unfinished }
 
 // findOpenDeadLetters marks the other ones as closed in the census.
 func findOpenDeadLetters(ctx context.Context, cfg Config, census *census, tables Tables) (openDeadLetters, error) {

@@ -9,6 +9,7 @@ const (
 	matching verdict = iota
 	missing
 	different
+	differentHeaders // it is delivered, so a resend would repair nothing
 	stale
 	deadLettered
 	// The rest are undecidable.
@@ -28,6 +29,7 @@ var verdictNames = [verdictCount]struct {
 	matching:              {result: Matching},
 	missing:               {result: Missing},
 	different:             {result: Different},
+	differentHeaders:      {result: Different},
 	stale:                 {result: Stale},
 	deadLettered:          {result: DeadLettered},
 	maybeExpired:          {Undecidable, Retention},
@@ -51,14 +53,14 @@ func (vs verdicts) of(row int) verdict {
 	return verdict(page[row%verdictPageRows/2] >> (row % 2 * 4) & 0xf)
 }
 
-// set must be called at most once for a row.
 func (vs verdicts) set(row int, v verdict) {
 	page := vs[row/verdictPageRows]
 	if page == nil {
 		page = new([verdictPageRows / 2]uint8)
 		vs[row/verdictPageRows] = page
 	}
-	page[row%verdictPageRows/2] |= uint8(v) << (row % 2 * 4)
+	pair, shift := &page[row%verdictPageRows/2], row%2*4
+	*pair = *pair&^(0xf<<shift) | uint8(v)<<shift
 }
 
 // judge sets the verdicts of the events that do not match. Whether an absent event is still pending is
@@ -89,7 +91,7 @@ func (a *audit) judge(ctx context.Context, found findings) error {
 				a.verdicts.set(int(e.row), v)
 			}
 		}
-		if h.suspect() && h.newest.equal {
+		if h.suspect() && h.newest.match.delivered() {
 			suspects[h.key] = newSuspect(h)
 		}
 		if len(suspects) < maxSuspects {
@@ -119,9 +121,11 @@ func (a *audit) verdictOf(e *event, key *keyHistory) verdict {
 
 func judgeEvent(t *topic, e *event) verdict {
 	switch {
-	case e.equal:
+	case e.match == identical:
 		return matching
-	case e.found:
+	case e.match.delivered():
+		return differentHeaders
+	case e.found():
 		return different
 	case e.deadLettered:
 		return deadLettered

@@ -1,0 +1,50 @@
+package verify
+
+import (
+	"hash/maphash"
+
+	"github.com/outbox-relay/outbox-relay/router"
+)
+
+// content has the hashes by which a record is compared with an event. They omit the volatile headers.
+type content struct {
+	keyAndValue  uint32
+	headerNames  uint32
+	headerValues uint32
+}
+
+func (h hasher) content(rec *router.Record) content {
+	var names, values uint64
+	for _, header := range rec.Headers {
+		if !volatileHeader(header.Key) {
+			name := maphash.String(h.seed, header.Key)
+			names += name // in any order
+			values = h.chain(values^name, header.Value)
+		}
+	}
+	return content{keyAndValue: uint32(h.chain(h.value(rec.Value), rec.Key)), headerNames: uint32(names), headerValues: uint32(values)}
+}
+
+// match says how well a record agrees with the event that has its topic and id. A higher value is a better match.
+type match uint8
+
+const (
+	noRecord     match = iota
+	onlyID             // the row or the options have changed, or the record belongs to another table's row
+	otherHeaders       // key and value are equal, but a header was added to the options or removed from them
+	identical
+)
+
+func (c content) compare(record content) match {
+	switch {
+	case c == record:
+		return identical
+	case c.keyAndValue == record.keyAndValue && c.headerNames != record.headerNames:
+		return otherHeaders
+	}
+	return onlyID
+}
+
+// delivered is the rule by which an audit and a redrive decide that an event need not be sent. Its id is not enough,
+// because ids are unique only within a table, and several tables may feed one topic.
+func (m match) delivered() bool { return m >= otherHeaders }
