@@ -3,6 +3,7 @@ package repair
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 )
@@ -16,8 +17,22 @@ var library bool
 // Only package librarywording calls it, while the program is initialized.
 func UseLibraryWording() { library = true }
 
+var wordingUsed atomic.Bool
+
+// WordingUsed reports whether any message has been composed. Tests use it to prove that no package composes one while it is
+// initialized, when the wording may not be chosen yet.
+func WordingUsed() bool { return wordingUsed.Load() }
+
+// Sentinel returns an error for a package-level variable. Its text is composed when it is read.
+func Sentinel(text func() string) error { return &sentinel{text} }
+
+type sentinel struct{ text func() string }
+
+func (s *sentinel) Error() string { return s.text() }
+
 // Either returns the first text in a binary, and the second in an application.
 func Either(inBinary, inLibrary string) string {
+	wordingUsed.Store(true)
 	if library {
 		return inLibrary
 	}

@@ -29,8 +29,9 @@ type Forecast struct {
 }
 
 // ErrNoCheckpoint is the Risk until a relay has run with Config.Recover.
-var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up with " +
-	repair.Setting("slot.recover", "true"))
+var ErrNoCheckpoint = repair.Sentinel(func() string {
+	return "there is no checkpoint yet; the relay writes one as soon as it has caught up with " + repair.Setting("slot.recover", "true")
+})
 
 // Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
 func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready []*eligibility.Table) Forecast {

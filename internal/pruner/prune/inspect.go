@@ -15,8 +15,10 @@ const inspectPages = 1024
 
 var (
 	errWritersWait = errors.New("other transactions wait for the partition")
-	errSlowInspect = errors.New("the application's statements lock every partition, and reading this one would block them for longer than " +
-		repair.Option("lock.timeout") + "; raise that, or add the partition key to their conditions")
+	errSlowInspect = repair.Sentinel(func() string {
+		return "the application's statements lock every partition, and reading this one would block them for longer than " +
+			repair.Option("lock.timeout") + "; raise that, or add the partition key to their conditions"
+	})
 )
 
 // inspection locks a partition until the end of the transaction, and reports whether it must stay.

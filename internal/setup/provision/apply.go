@@ -140,7 +140,7 @@ func (r *runner) checkComplete(plan *Plan) error {
 			if change.Kind != Grant || r.outcomes[change] != applied {
 				continue
 			}
-			err := replication.Configuration.Problem(repair.ReasonPrivilege, "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice)
+			err := replication.Configuration.Problem(repair.ReasonPrivilege, "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice())
 			switch {
 			case change.isRequired():
 				return err
@@ -182,7 +182,7 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 		return NewPlan(r.config, facts)
 	}
 	role := r.conn.Config().User
-	err = replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice)
+	err = replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice())
 	// No change can be planned without those rows. But a deployment may repeat the setup as a program's own role, and
 	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
 	ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name
@@ -284,8 +284,10 @@ func (r *runner) executeConcurrently(ctx context.Context, sql string) error {
 	return errors.Join(err, resetErr)
 }
 
-var adminAdvice = "give " + repair.SetupURL() +
-	" an administrator who has CREATEROLE and CREATE on the database and the schema, and who owns the existing tables"
+func adminAdvice() string {
+	return "give " + repair.SetupURL() +
+		" an administrator who has CREATEROLE and CREATE on the database and the schema, and who owns the existing tables"
+}
 
 // SQLSTATEs.
 const (
@@ -309,7 +311,7 @@ func explain(err error) error {
 		return replication.Transient.Problem("lock", "another transaction holds a lock that the setup needs; %s again when it has ended",
 			repair.RunSetup())
 	case pg.Code == insufficientPrivilege:
-		return replication.Configuration.Problem(repair.ReasonPrivilege, "%s; %s", pg.Message, adminAdvice)
+		return replication.Configuration.Problem(repair.ReasonPrivilege, "%s; %s", pg.Message, adminAdvice())
 	case pg.Hint != "":
 		return replication.Configuration.Problem("setup", "%s. %s", pg.Message, pg.Hint)
 	case replication.ClassOf(err) == replication.Transient:

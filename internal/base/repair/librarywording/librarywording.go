@@ -1,9 +1,7 @@
 // Package librarywording makes the messages of a process address the author of an application. The packages that
 // applications use import it for that effect, and the binaries must not.
 //
-// Some messages are package-level variables, so the wording must be chosen before their packages are initialized.
-// Go initializes the packages whose imports are ready in the order of their paths. This one imports only repair, and
-// its path sorts before that of every package with such a message.
+// Other packages may be initialized before this one, so a package-level message is a function or a repair.Sentinel.
 package librarywording
 
 import "github.com/outbox-relay/outbox-relay/internal/base/repair"
