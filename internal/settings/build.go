@@ -47,7 +47,8 @@ func (s *Settings) Complete(log zerolog.Logger, metrics *health.Metrics) (relay.
 func (s *Settings) Routing() (pipeline.Options, error) {
 	routing := s.Relay.Options
 	var errRouter error
-	routing.Router, errRouter = router.New(s.RouterOptions())
+	routing.Routing = s.RouterOptions()
+	routing.Router, errRouter = router.New(routing.Routing)
 	after, errTransforms := s.transforms()
 	if after != nil {
 		routing.After = after.Apply

@@ -89,8 +89,6 @@ func (o Origin) skipOptions(at Place, id []byte) repair.Options {
 func (o Origin) mismatchAdvice(err error, optionsFitTable bool) string {
 	var required interface{ RequiredColumnMissing() }
 	switch {
-	case o.Slot == "":
-		return ""
 	case errors.As(err, new(*router.AdditionalMissingError)):
 		return ". If these rows were written before the column was added, restart with this option until they are relayed:" +
 			"\n\t" + repair.With("table.field.additional.missing", "ignore").String()
@@ -103,7 +101,7 @@ func (o Origin) mismatchAdvice(err error, optionsFitTable bool) string {
 	if o.Recovers {
 		then = "\nThen restart; slot recovery sends the undelivered rows from the table"
 	}
-	return ". If the column had another name when these rows were written, restart with that name until they are relayed. " +
-		"If it was missing or unpublished, restoring it does not repair them. " +
+	return ". If these rows have the value in another column, restart with the options of that time until they are relayed. " +
+		"If the column was missing or unpublished, restoring it does not repair them. " +
 		"In that case, drop the slot:\n\tSELECT pg_drop_replication_slot(" + replication.Literal(o.Slot) + ");" + then
 }

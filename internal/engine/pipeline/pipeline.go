@@ -17,6 +17,7 @@ import (
 // Options decide which record a row becomes.
 type Options struct {
 	Router         *router.Router
+	Routing        router.Options             // from which Router was built
 	ExcludeColumns replication.List           // column.exclude.list
 	Unavailable    []byte                     // unavailable.value.placeholder
 	After          func(*router.Record) error // transforms.after; may be nil

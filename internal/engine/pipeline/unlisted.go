@@ -30,7 +30,7 @@ func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
 	if h.cfg.Tables.None || h.cfg.Tables.Excludes(rel.Namespace, rel.Name) {
 		return nil
 	}
-	if h.cfg.Routable(rel) != nil && !h.catalog.isOutbox(rel.OID) {
+	if h.cfg.Routable(rel) != nil && !h.catalog.isOutbox(rel.OID) && !h.catalog.isPartition(rel.OID) {
 		return nil
 	}
 	return &table{whole: rel, rel: rel}

@@ -1,0 +1,127 @@
+package database_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+)
+
+const (
+	addRegion    = `ALTER TABLE outbox ADD region text DEFAULT 'north'`
+	regionHeader = "-table.fields.additional.placement=region:header"
+	renameKey    = `ALTER TABLE outbox RENAME aggregateid TO entity`
+	entityKey    = "-table.field.event.key=entity"
+)
+
+// eventIn inserts by the order of the columns, which a rename does not change.
+func eventIn(table, id string) string {
+	return `INSERT INTO ` + table + ` VALUES ('` + id + `', 'all', 'k', 'Created', 'x')`
+}
+
+// requireEvents waits for r2, and compares each record's id, key, value and header region.
+func (r *rig) requireEvents(t *testing.T, want ...string) {
+	t.Helper()
+	var got []string
+	for _, rec := range r.records(t, "r2") {
+		fields := []string{kafkatest.Header(rec, "id"), string(rec.Key), string(rec.Value), kafkatest.Header(rec, "region")}
+		got = append(got, strings.TrimSpace(strings.Join(fields, " ")))
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("records (-want +got):\n%s", diff)
+	}
+}
+
+func TestColumnsChangeTogetherWithTheirOptions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name      string
+		ddl       string
+		into      string
+		migration string
+		options   string
+		want      []string
+	}{
+		{
+			name: "header and timestamp added", ddl: outboxTable, into: "outbox",
+			migration: addRegion + `, ADD happened timestamp DEFAULT now()`,
+			options:   regionHeader + " -table.field.event.timestamp=happened",
+			want:      []string{"r1 k x", "r2 k x north"},
+		},
+		{
+			name: "envelope field and schema version added", ddl: outboxTable, into: "outbox",
+			migration: addRegion + `, ADD version int DEFAULT 2`,
+			options: "-table.fields.additional.placement=region:envelope -table.field.event.schema.version=version " +
+				"-value.converter=json -value.converter.schemas.enable=false",
+			want: []string{`r1 k {"payload":"x"}`, `r2 k {"payload":"x","region":"north"}`},
+		},
+		{
+			name: "key renamed after an earlier drop", into: "outbox",
+			ddl:       strings.Replace(outboxTable, "(id", "(unused int, id", 1) + `; ALTER TABLE outbox DROP unused`,
+			migration: renameKey, options: entityKey,
+			want: []string{"r1 k x", "r2 k x"},
+		},
+		{
+			name: "inheritance child", ddl: outboxTable + `; CREATE TABLE child () INHERITS (outbox)`, into: "child",
+			migration: addRegion, options: regionHeader,
+			want: []string{"r1 k x", "r2 k x north"},
+		},
+		{
+			name: "partition that the table list matches", into: "outbox",
+			ddl:       outboxTable + ` PARTITION BY RANGE (id); CREATE TABLE outbox_1 PARTITION OF outbox DEFAULT`,
+			migration: renameKey + "; " + addRegion,
+			options:   entityKey + " " + regionHeader + " -table.include.list=public.outbox.*",
+			want:      []string{"r1 k x", "r2 k x north"},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, c.ddl)
+			r.stream(t).Stop(t)
+			// The first event is deleted, so that only the WAL has it.
+			execAt(t, r.db.DSN, eventIn(c.into, "r1"), `TRUNCATE outbox`, c.migration, eventIn(c.into, "r2"))
+			p := r.stream(t, strings.Fields(c.options)...)
+			p.Await(t, 0, "relaying rows from before a column change")
+			r.requireEvents(t, c.want...)
+			p.Stop(t)
+		})
+	}
+}
+
+func TestRenameUnderARunningRelayNeedsOneRestart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, outboxTable)
+	p := r.stream(t)
+	execAt(t, r.db.DSN, renameKey, eventIn("outbox", "r1"))
+	p.MustEnd(t, exitConfig, "Correct those options or the table")
+	execAt(t, r.db.DSN, `ALTER TABLE outbox RENAME entity TO aggregateid`, eventIn("outbox", "r2"))
+	p = r.stream(t)
+	r.requireEvents(t, "r1 k x", "r2 k x")
+	p.Stop(t)
+}
+
+func TestUncertainColumnsStopAtTheOldRow(t *testing.T) {
+	t.Parallel()
+	const blame = "the options fit table public.outbox, but not a row"
+	t.Run("key from a new column", func(t *testing.T) {
+		t.Parallel()
+		r := newRig(t, outboxTable)
+		r.stream(t).Stop(t)
+		execAt(t, r.db.DSN, eventIn("outbox", "r1"), `ALTER TABLE outbox ADD entity text DEFAULT 'new'`, eventIn("outbox", "r2"))
+		r.launch(t, entityKey).MustEnd(t, exitConfig, blame, "it lacks entity", "restart with the options of that time")
+		r.stream(t)
+		r.requireEvents(t, "r1 k x", "r2 k x")
+	})
+	t.Run("last column replaced", func(t *testing.T) {
+		t.Parallel()
+		const advice = "-table.field.additional.missing ignore"
+		r := newRig(t, outboxTable, `ALTER TABLE outbox ADD secret text DEFAULT 'private'`)
+		r.stream(t).Stop(t)
+		execAt(t, r.db.DSN, eventIn("outbox", "r1"), addRegion+`, DROP secret`, eventIn("outbox", "r2"))
+		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", advice)
+		r.stream(t, append(strings.Fields(advice), regionHeader)...)
+		r.requireEvents(t, "r1 k x", "r2 k x north")
+	})
+}
