@@ -90,18 +90,14 @@ func TestDueRowsAreFoundAtAnyPosition(t *testing.T) {
 	}
 }
 
-func TestStepsThatDeleteNothingArePaced(t *testing.T) {
+func TestPauseDoesNotDelayStepsThatDeleteNothing(t *testing.T) {
 	t.Parallel()
-	const pause = 2 * time.Second
+	const pause = time.Hour // the pass would time out
 	r := started(t, pgtest.NewDB(t), tableDDL)
 	r.exec(`INSERT INTO outbox (id, payload) SELECT n, repeat('x', 1000) FROM generate_series(1, 140) n`) // 20 pages
-	began := time.Now()
 	r.mustPass(keepAnHour, func(c *prune.Config) {
 		c.AgeBy, c.TimeColumn, c.BatchPages, c.Pause = prune.ByColumn, "created_at", 1, pause
 	})
-	if took := time.Since(began); took < pause {
-		t.Errorf("the scan took %s, so it has not paused", took)
-	}
 	r.wantRows(140)
 }
 

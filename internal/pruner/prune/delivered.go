@@ -50,7 +50,7 @@ func (s *pass) deliveredBy(ctx context.Context, relay string, horizon proof.XID)
 // hasRowBefore searches positions for a row of a transaction below horizon. Those transactions
 // have ended, so none of their rows can appear in a position that an earlier step has searched.
 func (s *pass) hasRowBefore(ctx context.Context, among cursor.Ranges, horizon proof.XID) (bool, error) {
-	for pace := s.newPacer(); len(among) > 0; {
+	for pace := newPacer(); len(among) > 0; {
 		var found int64
 		err := s.byPosition(ctx, func(ctx context.Context) (err error) {
 			found, among, err = s.positions().SearchDown(ctx, s.conn, among, horizon.Before())

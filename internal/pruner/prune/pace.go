@@ -5,25 +5,23 @@ import (
 	"time"
 )
 
-// stepsPerPause is how many steps that only read share one pause. With the defaults, a scan then reads
-// at most 40 MB per second. A pause after each would make it last for hours on a large table.
+// stepsPerPause is how many steps that only read share one pause.
 const stepsPerPause = 16
 
 // pacer keeps a series of steps that only read from using more than half of the time.
 type pacer struct {
-	minimum time.Duration
-	steps   int
-	since   time.Time
+	steps int
+	since time.Time
 }
 
-func (s *pass) newPacer() *pacer { return &pacer{minimum: s.cfg.Pause, since: time.Now()} }
+func newPacer() *pacer { return &pacer{since: time.Now()} }
 
 // step counts a step that has ended, and calls pause if that is due.
 func (p *pacer) step(ctx context.Context, pause func(context.Context, time.Duration) error) error {
 	if p.steps++; p.steps < stepsPerPause {
 		return nil
 	}
-	err := pause(ctx, max(p.minimum, time.Since(p.since)))
+	err := pause(ctx, time.Since(p.since))
 	p.steps, p.since = 0, time.Now()
 	return err
 }

@@ -83,7 +83,7 @@ func (s *pass) planByPosition(ctx context.Context, leaves []uint32, width int) (
 	if !known {
 		return nil, false, nil
 	}
-	found, pace := map[int]bool{}, s.newPacer()
+	found, pace := map[int]bool{}, newPacer()
 	for window := (cursor.Range{Lo: math.MinInt64, Hi: 0}); ; {
 		pages, rows, err := s.expiredPages(ctx, window, leaves, width)
 		if hasCode(err, queryCanceled) || rows > maxPlanRows {

@@ -30,7 +30,7 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 	if err != nil {
 		return err
 	}
-	pace := s.newPacer()
+	pace := newPacer()
 	defer s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = false, s.deleted, 0 })
 	var progressLog loglimit.Limiter
 	progressLog.Allow(time.Now()) // a short walk logs no progress
@@ -52,7 +52,7 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 			return err
 		}
 		if s.deleted > deletedBefore { // prunePages has paused
-			pace = s.newPacer()
+			pace = newPacer()
 		} else if err := pace.step(ctx, s.pause); err != nil {
 			return err
 		}
