@@ -1,16 +1,58 @@
 package progress
 
 import (
+	"context"
 	"fmt"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// FollowsNoDeadLetter returns an SQL condition on a row: it is not a later event of an open dead letter's key. A redrive
-// needs those, or the key would end on the dead letter. Beyond maxOpenRead dead letters, every later row counts as one.
-func (s Store) FollowsNoDeadLetter(tableSQL, keyColumn string) string {
+// A redrive sends a dead letter and then the later events of its key, or the key would end on the dead letter. So the
+// pruner must keep both. The conditions here read the progress row in the statement that uses them, and need Store.Outbox.
+
+// KeptDeadLetters describes the open dead letters of one table, as far as the pruner reads them.
+type KeptDeadLetters struct {
+	First int64 // the lowest position; 0 if none is open
+	Last  int64
+	Count int
+}
+
+// Flood reports that there may be more, whose keys are unknown. Every row from Last on is then kept.
+func (k KeptDeadLetters) Flood() bool { return k.Count >= maxOpenRead }
+
+// ReadKeptDeadLetters looks up the rows of the oldest open dead letters.
+func (s Store) ReadKeptDeadLetters(ctx context.Context, conn *pgx.Conn, tableSQL string) (k KeptDeadLetters, _ error) {
+	err := conn.QueryRow(ctx, `SELECT coalesce(min(at), 0)::int8, coalesce(max(at), 0)::int8, count(*) FROM `+s.OpenRowsSQL(tableSQL, "0")).
+		Scan(&k.First, &k.Last, &k.Count)
+	if err != nil {
+		return k, fmt.Errorf("read the open dead letters of relay %s in %s: %w", s.Relay, tableSQL, err)
+	}
+	return k, nil
+}
+
+// BeforeDeadLetters returns an SQL condition on a row: it precedes every recorded dead letter. It does not read the outbox.
+func (s Store) BeforeDeadLetters() string {
+	return s.before(fmt.Sprintf(`(SELECT lower(%s) FROM %s p)`, deadSQL, s.rowsSQL()))
+}
+
+// UnneededForRedrive returns an SQL condition on a row: it is neither an open dead letter nor a later event of such a
+// key. In a flood, or if keyColumn is "", every later row counts as one.
+func (s Store) UnneededForRedrive(tableSQL, keyColumn string) string {
+	positions := s.OpenRowsSQL(tableSQL, "0")
+	if keyColumn == "" {
+		return s.before(`(SELECT min(at) FROM ` + positions + `)`)
+	}
 	key := replication.Quote(keyColumn) + "::text"
-	return fmt.Sprintf(`coalesce(%[1]s < least(
-		((SELECT jsonb_object_agg(value, at ORDER BY at DESC) FROM %[2]s WHERE value IS NOT NULL) ->> %[3]s)::int8,
-		(SELECT max(at) FROM %[2]s HAVING count(*) = %[4]d)), true)`, replication.Quote(s.Position), s.OpenRowsSQL(tableSQL, key), key, maxOpenRead)
+	// Of duplicate keys, a jsonb object keeps the last.
+	firstOfKey := fmt.Sprintf(`((SELECT jsonb_object_agg(value, at ORDER BY at DESC) FROM %s WHERE value IS NOT NULL) ->> %s)::int8`,
+		s.OpenRowsSQL(tableSQL, key), key)
+	flood := fmt.Sprintf(`(SELECT max(at) FROM %s HAVING count(*) >= %d)`, positions, maxOpenRead)
+	return s.contains(deadSQL) + " IS NOT true AND " + s.before(firstOfKey) + " AND " + s.before(flood)
+}
+
+// before compares a row's position with a limit. NULL is no limit.
+func (s Store) before(limitSQL string) string {
+	return fmt.Sprintf(`coalesce(%s < %s, true)`, replication.Quote(s.Position), limitSQL)
 }

@@ -99,15 +99,20 @@ func (p Progress) Describe(ctx context.Context, conn *pgx.Conn, tables []*Table)
 	return err
 }
 
+// Verify returns why a relay's progress in a table cannot be trusted, or "" if it can. The rest of the transaction prefers indexes.
+func (p Progress) Verify(ctx context.Context, conn *pgx.Conn, t *Table, relay string) (reason string, _ error) {
+	if _, err := conn.Exec(ctx, indexLookupsSQL); err != nil {
+		return "", fmt.Errorf("configure the planner: %w", err)
+	}
+	return p.Store(relay, t).VerifyDescribed(ctx, conn, t.OID, t.numbered)
+}
+
 // Delivered reports whether a relay has delivered every row of the transactions below horizon, all of which have ended.
 // It leaves out the wide ranges of pruned positions, which may be full of dead rows. It returns those, and its
 // result holds only if a search finds no such row in them.
 func (p Progress) Delivered(ctx context.Context, conn *pgx.Conn, t *Table, relay string, horizon proof.XID) (done bool, unsearched cursor.Ranges, err error) {
-	if _, err := conn.Exec(ctx, indexLookupsSQL); err != nil {
-		return false, nil, fmt.Errorf("configure the planner: %w", err)
-	}
 	store := p.Store(relay, t)
-	reason, err := store.VerifyDescribed(ctx, conn, t.OID, t.numbered)
+	reason, err := p.Verify(ctx, conn, t, relay)
 	if err != nil {
 		return false, nil, err
 	}

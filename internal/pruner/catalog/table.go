@@ -78,6 +78,9 @@ func ReadTables(ctx context.Context, conn *pgx.Conn, oids []uint32, columns Colu
 	return tables, err
 }
 
+// HasColumn reports whether the table has a column of that name.
+func (t *Table) HasColumn(name string) bool { return slices.Contains(t.state.Columns, name) }
+
 // Check fails unless role, which has read the table's description, can prune it.
 func (t *Table) Check(role string) error {
 	switch s := t.state; {

@@ -11,7 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
-// Unlisted describes the database's pgoutput slots that the pruner does not wait for.
+// Unlisted describes the database's pgoutput slots that are not in -slot.name.
 type Unlisted struct {
 	slots        map[string]*Slot
 	publications map[replication.Name][]string // that publish inserts, by table

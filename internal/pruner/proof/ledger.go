@@ -107,6 +107,7 @@ type Ledger struct {
 	Checked XID              `json:"checked,omitempty"` // when rows out of reach were last looked for
 	Newest  XID              `json:"newest"`            // number of the last Begin
 	Walked  XID              `json:"walked,omitempty"`  // what may go of the rows of transactions below it is gone
+	Kept    []string         `json:"kept,omitempty"`    // why the last walk left rows that are proven; only compared
 }
 
 // Evidence is what was seen before a mark.

@@ -54,10 +54,15 @@ func Check(ctx context.Context, cfg Config) report.Report {
 		}
 		return found.Report
 	}
-	if err := r.collectEvidence(ctx); err != nil {
+	if err = r.collectEvidence(ctx); err == nil {
+		err = r.findReaders(ctx)
+	}
+	if err != nil {
 		found.fail(checkProof, err)
 		return found.Report
 	}
+	// Without a mark, no row is known to have expired.
+	r.each(ctx, r.outboxes(), func(s *pass, ctx context.Context) error { return s.keepNeededRows(ctx, "false") })
 	usesSlot := false
 	for _, s := range r.passes {
 		s.addFindings(&found)
@@ -95,11 +100,14 @@ func (s *pass) addFindings(found *findings) {
 	for _, warning := range s.unverifiable() {
 		found.add(checkProof, report.Warning, warning)
 	}
-	s.updateStatus(func(t *TableStatus) {
-		for _, slot := range t.UnlistedSlots {
-			found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to -slot.name if its consumer needs the rows", slot, t.Table))
-		}
-	})
+	for _, slot := range s.ignoredSlots() {
+		found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to -slot.name if its consumer needs the rows", slot, s.table.Name))
+	}
+	for _, warning := range s.needs.warnings {
+		finding := failure(checkProof, warning, daemon.OK)
+		finding.Level = report.Warning
+		found.append(finding)
+	}
 }
 
 // checkDeletes covers the DELETE, which a read-only check cannot try. A pass that removes whole partitions may never need it.

@@ -91,7 +91,7 @@ func (r *round) collectEvidence(ctx context.Context) error {
 		return err
 	}
 	for _, s := range r.outboxes() {
-		s.reportUnlistedSlots(unlisted.Streaming(s.layout))
+		s.unlistedSlots = unlisted.Streaming(s.layout)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Buckets:   []float64{.002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30},
 		}, []string{"table"}),
 		unproven:  gauge("unproven_rows", "Expired rows that are kept because their delivery is not proven."),
-		unlisted:  gauge("unnamed_slots", "Slots that may stream the table and are not listed in slot.name."),
+		unlisted:  gauge("unnamed_slots", "Readers that are not listed in slot.name: slots that may stream the table, and relays for which expired rows are kept."),
 		oldestRow: gauge("oldest_row_timestamp_seconds", "Creation time of the oldest row. Requires retention by an indexed column."),
 		bytes:     gauge("table_bytes", "Size of the table, including partitions, indexes and TOAST."),
 		live:      gauge("live_rows", "Estimated number of live rows."),

@@ -88,18 +88,6 @@ func (s *session) reportOldestWriter(ctx context.Context) error {
 	return nil
 }
 
-func (s *pass) reportUnlistedSlots(slots []string) {
-	s.cfg.Metrics.unlisted.WithLabelValues(s.table.String()).Set(float64(len(slots)))
-	s.updateStatus(func(t *TableStatus) { t.UnlistedSlots = slots })
-	for _, slot := range slots {
-		if s.once("unlisted " + s.table.String() + " " + slot) {
-			s.log.Warn().Stringer("table", s.table.Name).Str("slot", slot).
-				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + repair.Option("slot.name") +
-					" if its consumer needs the rows")
-		}
-	}
-}
-
 // reportUnverifiable reports the publications through which a slot proves nothing.
 func (s *pass) reportUnverifiable() {
 	for _, warning := range s.unverifiable() {

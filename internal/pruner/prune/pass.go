@@ -36,6 +36,10 @@ type pass struct {
 	seen     map[string]proof.Sighting // the relays once they had passed the mark; nil until then
 	search   prunedSearch
 
+	unlistedSlots []string         // that may stream the table
+	readers       []catalog.Reader // the progress rows of all relays, after the mark
+	needs         needs
+
 	until    proof.XID // only rows of transactions below it can be expired
 	aged     string    // SQL that holds for expired rows
 	safe     string    // SQL that holds for delivered rows
@@ -128,7 +132,7 @@ func (s *pass) work(ctx context.Context, parts []catalog.Partition) error {
 		}
 		s.reportUnproven()
 		if s.rowTime == nil && s.held == nil {
-			s.ledger.Walked = s.until
+			s.ledger.Walked, s.ledger.Kept = s.until, s.needs.kept
 			if err := s.transact(ctx, s.saveLedger); err != nil {
 				return err
 			}
@@ -157,8 +161,8 @@ func (s *pass) leaves(ctx context.Context) ([]uint32, error) {
 	return slices.Sorted(maps.Keys(s.layout.Leaves)), nil
 }
 
-// walkDue reports whether rows may have expired since the last walk. Observed ages advance only mark by mark.
+// walkDue reports whether rows may have expired or been released since the last walk. Observed ages advance only mark by mark.
 func (s *pass) walkDue() bool {
 	newAssumption := !s.cfg.AssumeBefore.IsZero() && s.once("assumed "+s.table.String())
-	return s.rowTime != nil || s.until > s.ledger.Walked || newAssumption
+	return s.rowTime != nil || s.until > s.ledger.Walked || newAssumption || !slices.Equal(s.needs.kept, s.ledger.Kept)
 }

@@ -45,7 +45,10 @@ func (p *Pruner) runRoundOn(ctx context.Context, conn *pgx.Conn) (roundResult, e
 	if err != nil {
 		return roundResult{}, err
 	}
-	if err := r.mark(ctx); err != nil {
+	if err = r.mark(ctx); err == nil {
+		err = r.findReaders(ctx)
+	}
+	if err != nil {
 		r.each(ctx, r.outboxes(), func(*pass, context.Context) error { return err })
 	}
 	for _, s := range r.passes {

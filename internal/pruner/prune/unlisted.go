@@ -1,0 +1,84 @@
+package prune
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
+)
+
+// keepForUnlisted keeps the rows that a relay outside of -slot.name has not delivered. A retired
+// relay looks like one that is down, so only an operator can release them.
+func (s *pass) keepForUnlisted(ctx context.Context, reader catalog.Reader, expired string) error {
+	store := s.cfg.Progress.Store(reader.Relay, reader.Table)
+	behind, err := s.isBehind(ctx, reader, expired)
+	if err == nil {
+		s.releaseOnly(reader, store.Prunable())
+		err = s.keepForRedrive(ctx, reader)
+	}
+	if err != nil {
+		if s.conn.IsClosed() || ctx.Err() != nil {
+			return err
+		}
+		s.keepAll(reader, err)
+	}
+	finding := fmt.Sprintf("relay %s also reads %s, so rows are kept until it has delivered them. If it is in use, add it to %s",
+		reader.Relay, reader.Table.Name, repair.Option("slot.name"))
+	if behind || err != nil {
+		s.needs.behind = append(s.needs.behind, reader.Relay)
+		s.needs.kept = append(s.needs.kept, reader.Relay+": undelivered rows")
+		finding = fmt.Sprintf("keeping expired rows of %s for relay %s, which is down, lagging or retired. If it is in use, let it catch up",
+			reader.Table.Name, reader.Relay)
+	}
+	s.warn(repair.SQL(errors.New(finding+". Only if it will never run again, drop its slot if it has one, and delete its progress row"),
+		store.DeleteSQL(reader.Table.OID)))
+	return nil
+}
+
+// isBehind reports whether the relay's next row has expired. It fails if the relay's positions cannot be
+// trusted, as after a reset of the sequence that the relay has not seen yet.
+func (s *pass) isBehind(ctx context.Context, reader catalog.Reader, expired string) (behind bool, _ error) {
+	role, store := s.conn.Config().User, s.cfg.Progress.Store(reader.Relay, reader.Table)
+	if err := cmp.Or(s.table.CheckPositions(role), reader.Table.CheckPositions(role)); err != nil {
+		return false, err
+	}
+	err := s.transact(ctx, func(ctx context.Context) error {
+		reason, err := s.cfg.Progress.Verify(ctx, s.conn, reader.Table, reader.Relay)
+		if err != nil {
+			return err
+		}
+		if reason != "" {
+			return errors.New(reason)
+		}
+		behind, err = store.NextRowMeets(ctx, s.conn, reader.Table.SQL(), expired)
+		return err
+	})
+	return behind, err
+}
+
+// ignoredSlots returns the unlisted slots that have no current progress row, so that the pruner cannot wait for them.
+func (s *pass) ignoredSlots() []string {
+	return slices.DeleteFunc(slices.Clone(s.unlistedSlots), func(slot string) bool {
+		return slices.ContainsFunc(s.readers, func(r catalog.Reader) bool { return r.Relay == slot && catalog.IsCurrent(r.Row) })
+	})
+}
+
+// reportUnlisted exports the unlisted slots, and the unlisted relays for which expired rows stay.
+func (s *pass) reportUnlisted() {
+	names := slices.Concat(s.unlistedSlots, s.needs.behind)
+	slices.Sort(names)
+	names = slices.Compact(names)
+	s.cfg.Metrics.unlisted.WithLabelValues(s.table.String()).Set(float64(len(names)))
+	s.updateStatus(func(t *TableStatus) { t.UnlistedSlots = names })
+	for _, slot := range s.ignoredSlots() {
+		if s.once("unlisted " + s.table.String() + " " + slot) {
+			s.log.Warn().Stringer("table", s.table.Name).Str("slot", slot).
+				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + repair.Option("slot.name") +
+					" if its consumer needs the rows")
+		}
+	}
+}

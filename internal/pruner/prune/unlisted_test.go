@@ -1,0 +1,118 @@
+package prune_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+)
+
+const secondRelay = "analytics"
+
+// addSecondRelay adds the progress row of a polling relay that the pruner does not list.
+func (r *rig) addSecondRelay(table string, done int) {
+	r.t.Helper()
+	r.exec(`INSERT INTO outbox_relay (name, outbox, mode, done, start_position) VALUES ($1, $2::text::regclass, 'polling', $3, 0)`, secondRelay, table, done)
+}
+
+// passWithAlert makes a pass, and compares the gauge of the alert OutboxPrunerSlotUnnamed.
+func (r *rig) passWithAlert(want float64, change ...func(*prune.Config)) {
+	r.t.Helper()
+	registry := prometheus.NewRegistry()
+	r.mustPass(append(change, func(c *prune.Config) { c.Metrics = prune.NewMetrics(registry) })...)
+	families, err := registry.Gather()
+	for _, family := range families {
+		if family.GetName() == "outbox_pruner_unnamed_slots" && family.GetMetric()[0].GetGauge().GetValue() == want {
+			return
+		}
+	}
+	r.t.Errorf("outbox_pruner_unnamed_slots is not %v (%v)\n%s", want, err, r.log)
+}
+
+// retireSecondRelay executes the statement that both -check and the log print.
+func (r *rig) retireSecondRelay() {
+	r.t.Helper()
+	log := r.log.String()
+	for _, finding := range prune.Check(r.ctx(), r.config()).Checks {
+		quoted, err := json.Marshal(strings.TrimSuffix(finding.Repair, ";"))
+		if err == nil && strings.Contains(finding.Message, secondRelay) && strings.Contains(log, `"remedy":`+string(quoted)) {
+			r.exec(finding.Repair)
+			return
+		}
+	}
+	r.t.Fatalf("-check and the log do not print the same statement:\n%s", log)
+}
+
+func TestUnlistedRelayKeepsItsRowsUntilItIsRetired(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		mode     string // of the listed relay
+		progress string // of the second one
+		change   []func(*prune.Config)
+		left     string
+	}{
+		"polling":            {mode: "polling", progress: `done = 3`, left: "4 5 6"},
+		"never started":      {mode: "polling", progress: `done = 0`, left: "1 2 3 4 5 6"},
+		"proof by slot":      {mode: "replication", progress: `done = 3`, left: "4 5 6"},
+		"checkpoint":         {mode: "polling", progress: `done = 3, mode = 'replication', checkpoint_at = now()`, left: "4 5 6"},
+		"gap":                {mode: "polling", progress: `done = 6, gap_lo = '{2}', gap_hi = '{2}'`, left: "2"},
+		"halted":             {mode: "polling", progress: `done = 3, lease_until = 'infinity'`, left: "1 2 3 4 5 6"},
+		"earlier numbering":  {mode: "polling", progress: `done = 100`, left: "1 2 3 4 5 6"},
+		"assumed delivery":   {mode: "polling", progress: `done = 3`, change: []func(*prune.Config){assumeDelivered}, left: "4 5 6"},
+		"dropped partitions": {mode: "polling", progress: `done = 3`, change: []func(*prune.Config){drop}, left: "4 5 6"},
+		"detached partition": {mode: "polling", progress: `done = 3`, change: []func(*prune.Config){detachPartitions}, left: "3 4 5 6"},
+		"reads a partition":  {mode: "polling", progress: `outbox = 'outbox_2'`, left: "3 4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := keyedRig(t, tt.mode)
+			r.writeKeys("a b c d e f")
+			r.addSecondRelay("outbox", 0)
+			r.exec(`UPDATE outbox_relay SET `+tt.progress+` WHERE name = $1`, secondRelay)
+			r.passWithAlert(1, tt.change...)
+			r.want(tt.left)
+			r.wantWarning("relay " + secondRelay)
+			r.retireSecondRelay()
+			r.passWithAlert(0, tt.change...)
+			r.want("")
+		})
+	}
+}
+
+func TestUnlistedRelayRaisesTheAlertOnlyWhileItKeepsExpiredRows(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "polling")
+	r.writeKeys("a b c")
+	r.addSecondRelay("outbox", 1)
+	r.passWithAlert(0, keepAnHour)
+	r.ageMarks()
+	r.passWithAlert(1, keepAnHour)
+	r.want("2 3")
+	r.exec(`UPDATE outbox_relay SET done = 3`)
+	r.passWithAlert(0, keepAnHour)
+	r.want("")
+}
+
+func TestRelayWithoutPositionsInTheTableKeepsNothing(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "polling")
+	r.writeKeys("a b")
+	r.exec(`CREATE TABLE other (position bigserial);
+		INSERT INTO outbox_relay (name, outbox, mode, done) VALUES ('elsewhere', 'other', 'polling', 0), ('streaming', 'outbox', 'replication', 0)`)
+	r.passWithAlert(0)
+	r.want("")
+}
+
+func TestUnlistedRelayWithUnreadablePositionsKeepsEveryRow(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "replication")
+	r.writeKeys("a b")
+	r.addSecondRelay("outbox", 1)
+	otherColumn := func(c *prune.Config) { c.Progress.Column = "number" }
+	r.passWithAlert(1, otherColumn)
+	r.want("1 2")
+	r.wantWarning("-table.field.position", otherColumn)
+}
