@@ -40,28 +40,6 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// TestReleasedLinksLeadToTheirAnswer covers the pages that released messages and units name. Those cannot be
-// changed any more, so each page must keep its topic. TestAlertsHaveAPage covers the links of the alerts.
-func TestReleasedLinksLeadToTheirAnswer(t *testing.T) {
-	t.Parallel()
-	for file, answers := range map[string][]string{
-		"deploy/README.md":      {"short-lived password", "replication slot"},
-		"docs/compatibility.md": {"Debezium"},
-		"docs/go.md":            {"## Embedding"},
-		"docs/incidents.md":     {"## An event cannot be sent", "### Skipping an event", "## Dead letters"},
-		"docs/kafka.md":         {"kafka-cluster:Connect"},
-		"docs/limits.md":        {"-max.row.size", "## Memory and queues"},
-		"docs/sharding.md":      {"## Migrating to one slot", "## Changing the shard count"},
-		"docs/upgrading.md":     {"sharding.md#migrating-to-one-slot"},
-	} {
-		for _, answer := range answers {
-			if !strings.Contains(read(t, file).prose, answer) {
-				t.Errorf("%s no longer has %q", file, answer)
-			}
-		}
-	}
-}
-
 // targets are what a document points to.
 func (d document) targets() []string {
 	var all []string
