@@ -128,7 +128,7 @@ func TestCommands(t *testing.T) {
 			cmd.Dir = dir
 			cmd.Env = []string{
 				"PATH=" + strings.Join(programs, ":"), "BROKERS=localhost:9092", "KAFKA=localhost:9092",
-				"DATABASE_URL=" + database, "DB=" + database, "ADMIN_URL=" + database, "DIRECT_URL=" + database,
+				"DATABASE_URL=" + database, "DB=" + database, "ADMIN_URL=" + database,
 				"REGISTRY_URL=http://localhost:8081",
 				"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 			}

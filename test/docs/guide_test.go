@@ -68,11 +68,28 @@ func follow(t *testing.T, path, topic string, there ...string) *guide {
 	programs := filepath.Dir(proctest.Build(t, procs.RelayPackage))
 	g.env = []string{
 		"PATH=" + strings.Join([]string{programs, g.db.Server.Binaries().Dir, os.Getenv("PATH")}, ":"), "ADMIN_URL=" + g.db.DSN,
-		"DATABASE_URL=" + at.String(), "DIRECT_URL=" + at.String(),
+		"DATABASE_URL=" + at.String(),
 		"BROKERS=" + g.brokers, "OUTBOX_RELAY_WEB_LISTEN_ADDRESS=" + g.listen,
 	}
 	t.Cleanup(func() { g.forget(t) })
 	return g
+}
+
+// configure writes outbox.conf.
+func (g *guide) configure(t *testing.T, file string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(g.dir, "outbox.conf"), []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (g *guide) dropSlot(t *testing.T) {
+	t.Helper()
+	conn := g.db.Connect(t)
+	wait.Until(t, stepTime, "the slot, whose name other guides need, is dropped", func(ctx context.Context) error {
+		_, err := conn.Exec(ctx, `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()`)
+		return err
+	})
 }
 
 // next runs the next block, which must succeed, and returns what it prints.

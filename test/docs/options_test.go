@@ -52,12 +52,12 @@ func TestConfigurationReference(t *testing.T) {
 	}
 	want := string(have)
 	for name, text := range map[string]string{"outbox-relay": relay, "outbox-pruner": pruner} {
-		before, rest, opened := strings.Cut(want, "<!-- "+name+" -->\n```text\n")
-		_, after, closed := strings.Cut(rest, "```\n<!-- end -->")
+		before, rest, opened := strings.Cut(want, "<!-- "+name+" -->\n")
+		_, after, closed := strings.Cut(rest, "<!-- end -->")
 		if !opened || !closed {
 			t.Fatalf("%s has no place for the options of %s", reference, name)
 		}
-		want = before + "<!-- " + name + " -->\n```text\n" + text + "```\n<!-- end -->" + after
+		want = before + "<!-- " + name + " -->\n" + withHeadings(text) + "<!-- end -->" + after
 	}
 	switch {
 	case bytes.Equal(have, []byte(want)):
@@ -68,6 +68,24 @@ func TestConfigurationReference(t *testing.T) {
 	default:
 		t.Errorf("%s is not what the programs declare (make docs):\n%s", reference, cmp.Diff(string(have), want))
 	}
+}
+
+var (
+	groupTitle    = regexp.MustCompile(`(?m)^(\S.*):\n`)
+	keyOptionLine = regexp.MustCompile(`(?m)^  -key(\.converter\..*\n)`)
+)
+
+// withHeadings gives each group of the help a heading and a code block. Equal options of the key's and the value's converter share a line.
+func withHeadings(help string) string {
+	for _, key := range keyOptionLine.FindAllStringSubmatch(help, -1) {
+		help = strings.Replace(help, key[0]+"  -value"+key[1], "  -{key,value}"+key[1], 1)
+	}
+	var page strings.Builder
+	groups := groupTitle.Split(help, -1)[1:]
+	for i, title := range groupTitle.FindAllStringSubmatch(help, -1) {
+		page.WriteString("### " + title[1] + "\n\n```text\n" + strings.TrimRight(groups[i], "\n") + "\n```\n\n")
+	}
+	return page.String()
 }
 
 // onlyOptions is the help without what stands around the options.

@@ -22,6 +22,7 @@ func TestPolling(t *testing.T) {
 	topic := load.Topic("order")
 	g := follow(t, "docs/polling.md", topic, topic)
 	g.db.Exec(t, polled)
+	g.configure(t, "database.url="+g.relayURL+"\nbootstrap.servers="+g.brokers+"\n")
 	writing, stop := context.WithCancel(t.Context())
 	defer stop()
 	writers := load.New(load.Config{DSN: g.db.DSN, AggregateTypes: []string{"order"}, RowsPerSecond: 200, Writers: 2})

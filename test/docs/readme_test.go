@@ -3,7 +3,6 @@ package docs_test
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -50,9 +49,7 @@ func TestReadme(t *testing.T) {
 	if !strings.Contains(file, g.relayURL) || !strings.Contains(file, g.brokers) {
 		t.Fatalf("the README's addresses have changed:\n%s", file)
 	}
-	if err := os.WriteFile(filepath.Join(g.dir, "outbox.conf"), []byte(file), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	g.configure(t, file)
 	commands := strings.Split(strings.TrimSpace(g.blocks[0].text), "\n")
 	if len(commands) != 3 {
 		t.Fatalf("want three commands, got %q", commands)
@@ -79,8 +76,5 @@ func TestReadme(t *testing.T) {
 	if code, err := g.pruner.Stop(wait.Context(t, stepTime)); err != nil || code != 0 {
 		t.Fatalf("the pruner exited with %d (%v)", code, err)
 	}
-	wait.Until(t, stepTime, "the slot, whose name other guides need, is dropped", func(ctx context.Context) error {
-		_, err := conn.Exec(ctx, `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()`)
-		return err
-	})
+	g.dropSlot(t)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -15,15 +14,12 @@ import (
 // row finds what the guide says of the record.
 var row = regexp.MustCompile("(?m)^\\| (key|header `\\w+`|value) \\| `(.+)` \\|$")
 
-const commentSQL = `SELECT coalesce(obj_description('outbox'::regclass, 'pg_class'), '')`
-
 // TestGettingStarted follows docs/getting-started.md to its end.
 func TestGettingStarted(t *testing.T) {
 	const path, topic = "docs/getting-started.md", "outbox.event.order"
 	g := follow(t, path, topic)
 	g.next(t) // configuration
-	setup := g.blocks[0]
-	g.next(t)
+	g.next(t) // setup
 	g.next(t) // relay
 	g.next(t) // pruner
 	if _, err := g.pruner.WaitLog(wait.Context(t, stepTime), 0, procs.Regexp(regexp.MustCompile("pruning table"))); err != nil {
@@ -43,18 +39,7 @@ func TestGettingStarted(t *testing.T) {
 	if code, err := g.pruner.Stop(wait.Context(t, stepTime)); err != nil || code != 0 {
 		t.Fatalf("the pruner exited with %d (%v)", code, err)
 	}
-	// The removal keeps a comment that the outbox had before a setup.
-	const comment = "It's ours.\n{\"owner\": \"shop\"}"
-	g.db.Exec(t, "COMMENT ON TABLE outbox IS $$"+comment+"$$")
-	g.blocks = append([]block{setup}, g.blocks...)
-	g.next(t)
-	if got := pgtest.Lines(t, g.db, commentSQL); got[0] == comment {
-		t.Fatal("the setup added nothing to the comment")
-	}
-	g.next(t) // removal
-	if got := pgtest.Lines(t, g.db, commentSQL); got[0] != comment {
-		t.Errorf("after the removal, the outbox has the comment %q, want %q", got[0], comment)
-	}
+	g.dropSlot(t)
 	if len(g.blocks) > 0 {
 		t.Errorf("%d blocks are left", len(g.blocks))
 	}
