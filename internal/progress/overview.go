@@ -3,6 +3,7 @@ package progress
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -24,6 +25,8 @@ type Entry struct {
 	// Writes changes when rows of the table or its partitions are inserted, updated or removed.
 	// It comes from the statistics, which lag by up to several seconds and can be turned off.
 	Writes int64
+	// ListsDeadLetters reports that the table may have open dead letters.
+	ListsDeadLetters bool
 }
 
 const writesSQL = `pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) + c.relfilenode::int8`
@@ -36,7 +39,7 @@ var overviewSQL = `SELECT p.outbox, p.mode, coalesce(p.owner, ''), coalesce(p.do
 		coalesce(CASE WHEN c.relhassubclass THEN (
 			SELECT sum((SELECT ` + writesSQL + ` FROM pg_catalog.pg_class c WHERE c.oid = member))::int8
 			FROM ` + dbstate.MembersSQL("ARRAY[p.outbox]") + ` m)
-		ELSE ` + writesSQL + ` END, 0)
+		ELSE ` + writesSQL + ` END, 0), c.oid IS NOT NULL AND p.state -> 'dead' IS NOT NULL
 	FROM %s p LEFT JOIN pg_catalog.pg_class c ON c.oid = p.outbox ORDER BY p.outbox`
 
 // Overview returns an entry for each of the relay's rows. It locks no outbox table.
@@ -49,6 +52,9 @@ func (s Store) Overview(ctx context.Context, conn *pgx.Conn) ([]Entry, error) {
 	entries, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Entry])
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	if len(entries) > 0 && entries[0].Migrated {
+		s.deadLetters.observe(slices.ContainsFunc(entries, func(e Entry) bool { return e.ListsDeadLetters }))
 	}
 	return entries, nil
 }

@@ -43,17 +43,19 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 	if access.Check(ToRead) != nil {
 		return Summary{}, Misconfigured(fmt.Errorf("%w: %w", ErrUnreadable, access.Check(ToWrite)))
 	}
-	fresh, recovery := "fresh", "false"
+	fresh, recovery, dead := "fresh", "false", "false"
 	if access.Migrated {
 		fresh, recovery = "fresh AND (mode <> 'polling' OR start_position IS NULL)", "checkpoint_at IS NOT NULL OR state -> 'recover' = 'true'"
+		dead = "state -> 'dead' IS NOT NULL"
 	}
+	var listsDeadLetters bool
 	// One row with progress is enough: the others belong to tables that were added later.
 	err = pgsession.Tx{LockTimeout: 5 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, `SELECT coalesce((array_agg(mode ORDER BY `+droppedSQL+`, version = 0, mode DESC) FILTER (WHERE name = $1))[1], ''),
 				coalesce(bool_and(`+fresh+`) FILTER (WHERE name = $1), false), coalesce(bool_or(`+recovery+`), false), count(*) > 0,
-				coalesce(bool_and(fresh) FILTER (WHERE name = $1), false)
+				coalesce(bool_and(fresh) FILTER (WHERE name = $1), false), coalesce(bool_or(`+dead+`), false)
 			FROM `+s.Table.SQL()+` WHERE name IN ($1, $2)`, s.Relay, SlotRowName(s.Relay)).
-			Scan(&sum.Mode, &sum.Fresh, &sum.RecoverySetUp, &sum.SlotRecorded, &sum.Unstarted)
+			Scan(&sum.Mode, &sum.Fresh, &sum.RecoverySetUp, &sum.SlotRecorded, &sum.Unstarted, &listsDeadLetters)
 	})
 	switch {
 	case pgsession.IsLockTimeout(err):
@@ -61,6 +63,9 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 			Explain(replication.Transient.Problem("lock_timeout", "%w: %s is locked", ErrUnreadable, s.Table))
 	case err != nil:
 		return Summary{}, fmt.Errorf("read the current mode from %s: %w", s.Table, err)
+	}
+	if access.Migrated {
+		s.deadLetters.observe(listsDeadLetters)
 	}
 	sum.SlotRecorded = sum.SlotRecorded && access.Migrated
 	return sum, nil

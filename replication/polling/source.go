@@ -289,6 +289,16 @@ func (s *Source) Wait(ctx context.Context, room <-chan struct{}, h replication.H
 // wait. If Run completed a HandOver and everything is acknowledged, it also switches the mode.
 func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	s.journal.settle(uint64(h.Confirmed()))
+	if err := s.endLease(ctx); err != nil {
+		return err
+	}
+	for _, o := range s.outboxes {
+		s.store.Committed(&o.stored)
+	}
+	return nil
+}
+
+func (s *Source) endLease(ctx context.Context) error {
 	if s.handover.complete && len(s.journal.entries) == 0 {
 		return s.switchOrRelease(ctx)
 	}

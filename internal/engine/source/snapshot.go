@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -25,6 +26,7 @@ type Snapshot struct {
 	snapshot Rows
 	session  *start.Session       // nil unless the snapshot precedes a stream
 	lock     *pgsession.Heartbeat // keeps other relays away; nil for a replay
+	stored   *progress.Config
 	report   *reporter
 	progress progressMeter
 	rows     uint64
@@ -38,7 +40,7 @@ func (m *Manager) Replay(snapshot Rows, expected int64) *Snapshot {
 }
 
 func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Session) *Snapshot {
-	s := &Snapshot{snapshot: snapshot, session: session, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
+	s := &Snapshot{snapshot: snapshot, session: session, stored: m.effective.Polling, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	if session != nil {
 		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
 	}
@@ -144,6 +146,10 @@ func (s *Snapshot) Finish(ctx context.Context) error {
 	default:
 		ctx, cancel := context.WithTimeout(ctx, finishSnapshotTimeout)
 		defer cancel()
+		// The first checkpoint would store them too, but after a crash before it, nobody would read these rows again.
+		if err := progress.StoreDeadLetters(ctx, s.stored); err != nil {
+			return err
+		}
 		if err := s.session.FinishSnapshot(ctx); err != nil {
 			return err
 		}

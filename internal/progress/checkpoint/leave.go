@@ -106,6 +106,9 @@ func (s *Session) SwitchToPolling(ctx context.Context) error {
 		return s.cfg.store().ReleaseAll(ctx, s.link.conn, writes, progress.Polls)
 	})
 	if err == nil {
+		for _, t := range tables {
+			s.cfg.store().Committed(&t.stored)
+		}
 		s.claimed = false
 		s.ledger.allow(unlimited)
 	}

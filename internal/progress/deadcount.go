@@ -1,0 +1,57 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+const (
+	// maxOpenCounted bounds the index entries that one count reads.
+	maxOpenCounted   = 100_000
+	countLockTimeout = time.Second
+)
+
+// OpenCount is the result of CountOpen.
+type OpenCount struct {
+	Rows int64
+	// Deleted is the text of a multirange: the listed ranges that have no row left. It is empty if there are none.
+	Deleted string
+}
+
+// CountOpen counts the rows of a set, up to maxOpenCounted.
+func (s Store) CountOpen(ctx context.Context, conn *pgx.Conn, set OpenSet) (count OpenCount, _ error) {
+	// The order makes PostgreSQL use the index on the position.
+	inRange := fmt.Sprintf(`SELECT FROM %s o WHERE o.%[2]s >= lower(listed.r) AND o.%[2]s < upper(listed.r) ORDER BY o.%[2]s`,
+		set.TableSQL, replication.Quote(s.Position))
+	sql := fmt.Sprintf(`SELECT
+		(SELECT count(*) FROM (SELECT FROM unnest($1::text::int8multirange) listed(r), LATERAL (%[1]s LIMIT %[2]d) found LIMIT %[2]d) counted),
+		(SELECT coalesce(nullif(range_agg(r) * $2::text::int8multirange, '{}')::text, '') FROM unnest($1::text::int8multirange) listed(r)
+			WHERE (SELECT true FROM (%[1]s LIMIT 1) found) IS NULL)`, inRange, maxOpenCounted)
+	err := pinnedsql.Within(ctx, conn, countLockTimeout, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, sql, set.Positions, set.Closable).Scan(&count.Rows, &count.Deleted)
+	})
+	if err != nil {
+		return OpenCount{}, fmt.Errorf("count the open dead letters of %s: %w", set.TableSQL, err)
+	}
+	return count, nil
+}
+
+// ForgetDeleted removes OpenCount.Deleted from a table's progress row. Such ranges would otherwise accumulate until
+// new ones must be joined, and would mark other rows after a reset of the sequence.
+func (s Store) ForgetDeleted(ctx context.Context, conn *pgx.Conn, table uint32, deleted string) error {
+	s.Outbox = table
+	// A commit that waits for a standby would keep the row locked, and block the checkpoint. Losing this one is harmless.
+	tx := pgsession.Tx{LockTimeout: countLockTimeout, Settings: pgsession.Settings{"synchronous_commit": "local"}}
+	state := withDeadSQL("state", deadSQL+" - $1::text::int8multirange")
+	if err := tx.Exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+state+` WHERE `+s.mineSQL(), deleted); err != nil {
+		return fmt.Errorf("remove deleted dead letters from %s: %w", s.Table, err)
+	}
+	return nil
+}
