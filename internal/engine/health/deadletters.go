@@ -4,14 +4,38 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
-// DeadLetters counts the acknowledged dead letters since startup.
+// DeadLetters counts the acknowledged dead letters since startup, and those that are still open.
 type DeadLetters struct {
 	Total      int       `json:"total"`
 	LastAt     time.Time `json:"last_at,omitzero"`
 	LastReason string    `json:"last_reason,omitempty"`
+	// Open counts the dead letters that were neither resent nor deleted. It is nil if this relay cannot know.
+	Open *int64 `json:"open,omitempty"`
+	// LastUntrackedAt is the time of the last dead letter that Open cannot count, because it has no row with a position.
+	LastUntrackedAt time.Time `json:"-"`
+}
+
+// reportedOpen withholds a count of 0 if dead letters could be open all the same. A standby does not notice
+// the leader's new ones, and a stream without slot recovery does not record its own.
+func reportedOpen(s *Status, counted *int64) *int64 {
+	records := s.State != PhaseWaitingForSlot && (s.Mode == polling.Polls || s.Recovery != nil)
+	if counted != nil && *counted == 0 && !records {
+		return nil
+	}
+	return counted
+}
+
+func openDeadLetters(s *Status) float64 {
+	if s.DeadLetters.Open == nil {
+		return unknown
+	}
+	return float64(*s.DeadLetters.Open)
 }
 
 type deadLetterCounter struct {
@@ -21,9 +45,13 @@ type deadLetterCounter struct {
 
 func (c *deadLetterCounter) add(now time.Time, done []*kafka.Message) {
 	for _, m := range done {
-		if reason := m.DeadLetterReason(); reason != "" {
+		if reason := m.DeadLetterReason(); reason != "" && reason != receipt.ReplayedDeadLetter {
 			c.mu.Lock()
-			c.count = DeadLetters{Total: c.count.Total + 1, LastAt: now, LastReason: reason}
+			c.count.Total++
+			c.count.LastAt, c.count.LastReason = now, reason
+			if queue.RowOf(m).Position == 0 {
+				c.count.LastUntrackedAt = now
+			}
 			c.mu.Unlock()
 		}
 	}

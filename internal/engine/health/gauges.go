@@ -61,6 +61,10 @@ var gauges = []gauge{
 		func(s *Status) float64 { return timestamp(s.Kafka.RetryingSince) },
 	},
 	{
+		describe("open_dead_letters", "Dead letters that were neither resent nor deleted (polling or slot.recover); approximate above 200."),
+		openDeadLetters,
+	},
+	{
 		describe("mode_switch_pending", "1 while the mode in effect differs from -mode."),
 		func(s *Status) float64 { return boolValue(s.Switch != nil) },
 	},

@@ -123,7 +123,8 @@ type Components struct {
 	Kafka    kafka.Status
 	Registry *registry.Status // nil without a schema registry
 
-	ExactlyOnce bool
+	ExactlyOnce     bool
+	OpenDeadLetters *int64 // nil if unknown
 }
 
 // Status returns the current state without blocking.
@@ -156,6 +157,7 @@ func (m *Monitor) Status(c Components) Status {
 		},
 	}
 	s.ExactlyOnce, s.DeadLetters = c.ExactlyOnce, m.dead.read()
+	s.DeadLetters.Open = reportedOpen(&s, c.OpenDeadLetters)
 	s.Topics, s.waiting = m.metrics.labels.summarize(stats.Groups)
 	if c.Paused != nil {
 		s.HeldBack = c.Paused.Error()

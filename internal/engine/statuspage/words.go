@@ -214,8 +214,24 @@ func inFlight(v *health.Status, now time.Time) string {
 	return fmt.Sprintf("%s in flight, oldest %s.", eventCount(v.Unacked.Events), duration(now.Sub(v.Unacked.Oldest)))
 }
 
-// deadLettersRecent is how long a dead letter stays in the headline.
+// deadLettersRecent is how long a dead letter stays in the headline if the relay cannot tell whether it is still open.
 const deadLettersRecent = time.Hour
+
+func hasRecentUntracked(dead health.DeadLetters, now time.Time) bool {
+	last := dead.LastAt
+	if dead.Open != nil {
+		last = dead.LastUntrackedAt
+	}
+	return now.Sub(last) < deadLettersRecent
+}
+
+func openDeadLettersAdvice(dead health.DeadLetters) string {
+	advice := eventCount(int(*dead.Open)) + " went to the dead-letter topic and must be resent."
+	if dead.LastReason != "" {
+		advice += " The last was rejected for " + dead.LastReason + "."
+	}
+	return advice + " Fix the cause, and run -resend dead-letters."
+}
 
 // risk describes a condition that needs attention although events flow.
 func risk(v *health.Status, now time.Time) (advice, reason string) {
@@ -224,7 +240,9 @@ func risk(v *health.Status, now time.Time) (advice, reason string) {
 		return "The slot has reached max_slot_wal_keep_size, and PostgreSQL will invalidate it at the next checkpoint.", ""
 	case v.Recovery != nil && v.Recovery.Problem != "":
 		return "Slot recovery would fail if the slot were lost.", v.Recovery.Problem
-	case v.DeadLetters.Total > 0 && now.Sub(v.DeadLetters.LastAt) < deadLettersRecent:
+	case v.DeadLetters.Open != nil && *v.DeadLetters.Open > 0:
+		return openDeadLettersAdvice(v.DeadLetters), ""
+	case hasRecentUntracked(v.DeadLetters, now):
 		return fmt.Sprintf("%s went to the dead-letter topic since startup, the last at %s for %s. Fix the cause, and run -resend dead-letters.",
 			eventCount(v.DeadLetters.Total), v.DeadLetters.LastAt.UTC().Format("15:04:05 UTC"), v.DeadLetters.LastReason), ""
 	case v.UnusedSlot != nil:

@@ -308,7 +308,9 @@ const state = (s) => {
   const kafka = [];
   fact(kafka, "Brokers", k.connected ? "connected" : "not connected", !k.connected && k.problem ? "bad" : "");
   fact(kafka, "Delivery", s.exactly_once ? "exactly once" : "at least once");
-  fact(kafka, "Dead letters", s.dead_letters.total ? `${number(s.dead_letters.total)} since startup` : "", "bad");
+  const dead = s.dead_letters;
+  fact(kafka, "Open dead letters", dead.open ? number(dead.open) : "", "bad");
+  fact(kafka, "Dead letters", dead.total ? `${number(dead.total)} since startup` : "", dead.open === 0 ? "" : "bad");
   fact(kafka, "Throttled until", k.throttled_until && moment(k.throttled_until));
   fact(kafka, "Last acknowledged", k.last_ack ? moment(k.last_ack) : "nothing yet");
   fact(kafka, "Retrying since", k.retrying_since ? moment(k.retrying_since) : "", "bad");

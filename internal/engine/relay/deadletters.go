@@ -1,0 +1,36 @@
+package relay
+
+import (
+	"context"
+	"sync"
+
+	"github.com/outbox-relay/outbox-relay/internal/engine/deadwatch"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+)
+
+func (r *Relay) newDeadLetterWatcher() *deadwatch.Watcher {
+	return deadwatch.New(deadwatch.Config{
+		Dial:     r.cfg.Polling.Dial,
+		Store:    progress.StoreOf(r.cfg.Polling),
+		Tracker:  r.dead,
+		Leads:    func() bool { return r.current.Load() != nil },
+		Interval: deadwatch.Interval,
+		Log:      r.cfg.Log,
+	})
+}
+
+func (r *Relay) watchDeadLetters(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { r.openDead.Run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// StoreDeadLetters opens the dead letters of a resend, which stores no progress that could include them.
+// It also works after ctx is done, because an interrupted resend has made its dead letters all the same.
+func (r *Relay) StoreDeadLetters(ctx context.Context) error {
+	return progress.StoreDeadLetters(context.WithoutCancel(ctx), r.cfg.Polling)
+}
