@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -31,6 +30,7 @@ type sweep struct {
 	requested  bool  // another one is needed
 	nextAt     time.Time
 	wide       wideSearch
+	runFrom    int64 // late rows were found from this position on, and precede any other read; 0 if none were
 }
 
 // wideSearch cycles through the wide ranges that pruning leaves. Dead rows can make a pass take
@@ -52,6 +52,9 @@ func (w *wideSearch) due(now time.Time) bool {
 
 // sweepSkipped takes one step of the sweep, if it is due, and sends the rows that it finds.
 func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Handler) (outcome, error) {
+	if o.sweep.runFrom != 0 {
+		return moreRows, s.readLateRun(ctx, o, h)
+	}
 	started := time.Now()
 	if len(o.read.Skipped) == 0 || !o.sweep.due(started) || o.changes.unreadableFor() > 0 && !s.handover.final {
 		return noRows, nil
@@ -68,13 +71,11 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 	if err != nil {
 		return noRows, err
 	}
-	late, err := s.searchWide(ctx, o, found)
-	if err != nil {
+	if o.sweep.runFrom, err = s.searchWide(ctx, o); err != nil {
 		return noRows, err
 	}
-	if late != 0 { // higher rows must wait for the rows between
-		in.ranges = in.ranges.Within(1, late)
-		in.ranges.Add(o.read.Skipped.Within(late, o.read.Done).Lowest(sweepPositions)...)
+	if o.sweep.runFrom != 0 {
+		return moreRows, nil
 	}
 	pause := max(sweepEvery, sweepShare*min(time.Since(started), sweepEvery))
 	if s.handover.final { // the switch waits for the search
@@ -82,11 +83,11 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 	}
 
 	result := noRows
-	if found || late != 0 {
-		if valid, err := s.fetch(ctx, o, in, h); !valid || s.batch.rows() == 0 {
+	if found {
+		if valid, err := s.fetchInOrder(ctx, o, in, h); !valid || s.batch.rows() == 0 {
 			return moreRows, err
 		}
-		if err := s.send(o, h); err != nil || s.batch.full() || late != 0 {
+		if err := s.send(o, h); err != nil || s.batch.full() {
 			return moreRows, err
 		}
 		result = allRows
@@ -101,23 +102,18 @@ func (s *Source) sweepSkipped(ctx context.Context, o *outbox, h replication.Hand
 }
 
 // searchWide takes one step through the wide ranges, if it is due, and returns the position of a late row, or 0.
-// If a narrow range has a row, it does not wait, because rows that were restored together must be sent in order.
-func (s *Source) searchWide(ctx context.Context, o *outbox, urgent bool) (late int64, _ error) {
+func (s *Source) searchWide(ctx context.Context, o *outbox) (late int64, err error) {
 	w, now := &o.sweep.wide, time.Now()
 	w.requested = w.requested || o.sweep.requested
 	// A pass keeps the positions with which it began. A late row splits its range, which makes the
 	// positions below it narrow, possibly after the sweep has passed them.
-	if len(w.rest) == 0 && (!w.completed || urgent || w.due(now)) {
+	if len(w.rest) == 0 && (!w.completed || w.due(now)) {
 		_, w.rest = o.read.Skipped.Split()
 		w.requested, w.beganAt = false, now
 	}
 	if w.rest = o.read.Skipped.Intersect(w.rest); len(w.rest) > 0 {
 		var rest cursor.Ranges
-		err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
-			late, rest, err = o.numbered.SearchDown(ctx, s.conn, w.rest, "true")
-			return err
-		})
-		if err != nil {
+		if late, rest, err = s.searchDown(ctx, o, w.rest); err != nil {
 			return 0, err
 		}
 		w.rest = rest

@@ -114,3 +114,28 @@ func TestHandOverSendsLateRowsFirst(t *testing.T) {
 	rows(r).want(t, "2", "1")
 	wantMode(t, db, polling.Streams)
 }
+
+func TestLateRowsOfOneTransactionKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	for name, positions := range map[string]struct{ early, late string }{
+		"one wide range":         {`VALUES (1), (5002)`, `SELECT generate_series(2, 5001)`},
+		"both ends of a range":   {`VALUES (1), (1000000)`, `VALUES (2), (500000), (999999)`},
+		"wide and narrow ranges": {`VALUES (1), (3000), (3003)`, `SELECT generate_series(2, 2999) UNION VALUES (3001), (3002)`},
+		"scattered positions":    {`SELECT generate_series(1, 6001, 2)`, `SELECT generate_series(2, 6000, 2)`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := serialDB(t)
+			insert := func(numbers string) string { return `INSERT INTO outbox SELECT n, n FROM (` + numbers + `) p(n);` }
+			sorted := func(numbers string) []string {
+				return pgtest.Lines(t, db, `SELECT n::text FROM (`+numbers+`) p(n) ORDER BY p.n`)
+			}
+			db.Exec(t, insert(positions.early)+`SELECT setval('outbox_position_seq', max(position)) FROM outbox`)
+			r := startRelay(t, db)
+			rows(r).want(t, sorted(positions.early)...)
+			await(t, db, `SELECT done = (SELECT max(position) FROM outbox) AND NOT isempty(skipped) FROM outbox_relay`)
+			db.Exec(t, insert(positions.late)+`INSERT INTO outbox VALUES ('new')`)
+			rows(r).want(t, append(sorted(positions.late), "new")...)
+		})
+	}
+}

@@ -91,7 +91,7 @@ func (s *Source) pollTable(ctx context.Context, o *outbox, h replication.Handler
 	if found {
 		in.ranges = slices.Clone(in.ranges)
 		in.ranges.Add(o.recentlySkipped()...)
-		if valid, err := s.fetch(ctx, o, in, h); !valid {
+		if valid, err := s.fetchInOrder(ctx, o, in, h); !valid {
 			return moreRows, err
 		}
 		found, o.backlog = s.batch.rows() > 0, s.batch.full()
