@@ -36,7 +36,8 @@ var ErrUnstableRows = errors.New("the query returned different rows when it was 
 // The connection must be in a transaction, and after an error it must be closed.
 //
 // do may block for any time. If it stopped reading a result instead, the server could not tell it from a
-// client that has vanished. So a goroutine fetches bounded batches from a cursor, and sends heartbeats while do is busy.
+// client that has vanished. So a goroutine fetches bounded batches from a cursor, and sends heartbeats while do is busy
+// or a response is slow to arrive.
 func ReadRows(ctx context.Context, conn *pgx.Conn, sql string, do func(values [][]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -139,9 +140,10 @@ type request struct {
 
 // burst is a series of pipelined requests.
 type burst struct {
-	pipeline *pgconn.Pipeline
-	inFlight []request
-	count    int // of the next request; 0 after the last row
+	pipeline  *pgconn.Pipeline
+	heartbeat *responseHeartbeat
+	inFlight  []request
+	count     int // of the next request; 0 after the last row
 
 	// Once a row was discarded or is oversized, all later rows of the burst are discarded.
 	excess    []excessRow
@@ -158,12 +160,13 @@ func (r *cursorReader) fetch(ctx context.Context, count int) (next int, err erro
 	}
 	b := &burst{pipeline: r.conn.StartPipeline(ctx), count: count}
 	err = b.send(batch)
+	b.heartbeat = startResponseHeartbeat(r.conn)
 	for err == nil && len(b.inFlight) > 0 {
 		if err = r.sendAhead(b); err == nil {
 			err = r.receive(b)
 		}
 	}
-	err, r.sentAt = cmp.Or(err, b.pipeline.Close()), time.Now()
+	err, r.sentAt = b.heartbeat.finish(ctx, cmp.Or(err, b.pipeline.Close())), time.Now()
 	if err == nil && b.oversized {
 		err = r.releaseBatches(ctx)
 	}
@@ -192,7 +195,13 @@ func (r *cursorReader) sendAhead(b *burst) error {
 		if batch == nil {
 			break
 		}
-		if err := b.send(batch); err != nil {
+		if !b.heartbeat.suspend() {
+			r.free <- batch
+			break
+		}
+		err := b.send(batch)
+		b.heartbeat.resume()
+		if err != nil {
 			return err
 		}
 	}

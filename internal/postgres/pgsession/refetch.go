@@ -58,10 +58,11 @@ func (r *cursorReader) readChunks(ctx context.Context, chunks []chunk) (err erro
 		requests.ExecParams(fetchSQL(trailingCursor, len(c.rows)), nil, nil, nil, nil)
 	}
 	results := r.conn.ExecBatch(ctx, &requests)
+	heartbeat := startResponseHeartbeat(r.conn)
 	for ; err == nil && len(chunks) > 0 && results.NextResult(); chunks = chunks[1:] {
 		err = r.readChunk(results.ResultReader(), chunks[0])
 	}
-	err = cmp.Or(results.Close(), err)
+	err = heartbeat.finish(ctx, cmp.Or(results.Close(), err))
 	r.trailing, r.sentAt = r.passed, time.Now()
 	if err == nil && len(chunks) > 0 {
 		return ErrUnstableRows
