@@ -43,15 +43,22 @@ func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "'
 // are stored: no parallel workers, and no scan that joins another in its middle. Row security
 // would hide rows, so it is an error instead.
 func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
-	reading := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Snapshot: exported, Settings: pgsession.Settings{
-		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "row_security": "off", "jit": "off",
-		// The reader may wait for Kafka or for the user. Its locks block no writer, and ReadRows restores the limit.
-		pgsession.IdleInTransaction: "0",
-	}}
+	reading := stableReading()
+	reading.ReadOnly, reading.Snapshot = true, exported
+	reading.Settings["row_security"] = "off"
+	// The reader may wait for Kafka or for the user. Its locks block no writer, and ReadRows restores the limit.
+	reading.Settings[pgsession.IdleInTransaction] = "0"
 	if err := reading.Begin(ctx, conn); err != nil {
 		return fmt.Errorf("begin a read-only transaction: %w", err)
 	}
 	return nil
+}
+
+// stableReading is a transaction in which a repeated query returns the same rows in the same order, as pgsession.ReadRows requires.
+func stableReading() pgsession.Tx {
+	return pgsession.Tx{Isolation: pgx.RepeatableRead, Timeout: pgsession.NoTimeout, Settings: pgsession.Settings{
+		"synchronize_seqscans": "off", "max_parallel_workers_per_gather": "0", "jit": "off",
+	}}
 }
 
 // ReadRows hands on the rows that a query finds in a table, as text and one by one, with
@@ -61,7 +68,7 @@ func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 func ReadRows(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, sql string, do func([]schema.Datum) error) error {
 	const idle = 'I'
 	if conn.PgConn().TxStatus() == idle {
-		return pgsession.Tx{Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) error { return ReadRows(ctx, conn, rel, sql, do) })
+		return stableReading().Run(ctx, conn, func(ctx context.Context) error { return ReadRows(ctx, conn, rel, sql, do) })
 	}
 	defer rowlimit.Enable(conn.PgConn())()
 	values := make([]schema.Datum, len(rel.Columns))
