@@ -159,6 +159,7 @@ func (s *session) ack(p *partition, now time.Time) {
 		s.doneBuf = append(s.doneBuf, m)
 	}
 	bytes := p.batch.bytes
+	s.restoreBatchSize(p.topic, bytes, now)
 	p.retire(now)
 	p.attempts, p.retryAt = 0, time.Time{}
 	p.damaged = 0
@@ -224,11 +225,12 @@ func (p *partition) patience() int {
 	return 5
 }
 
-// tooLarge halves what may be in a batch of the topic. The smaller limit stays:
+// tooLarge halves what may be in a batch of the topic. The smaller limit stays for a while:
 // the topic's own is not known, and finding it again costs a refused request
 // each time.
 func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 	s.countFailure(p, codeName(code))
+	p.topic.rejectedBytes, p.topic.reducedUntil = p.batch.bytes, now.Add(s.cfg.MetadataMaxAge)
 	if p.batch.n == 1 {
 		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker rejects this record even in a batch of its own (%d bytes before compression)", p.batch.bytes+batchOverhead))
 		s.schedule(p, now)
@@ -239,6 +241,14 @@ func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 		Msg("broker rejected a batch as too large; reducing the batch size")
 	s.recut(p)
 	s.schedule(p, now)
+}
+
+// restoreBatchSize undoes tooLarge, because an operator may have raised the topic's limit. It does so at once if the
+// broker has accepted a size that it rejected before.
+func (s *session) restoreBatchSize(t *topic, acceptedBytes int, now time.Time) {
+	if t.maxBatch < s.batchCap && (acceptedBytes >= t.rejectedBytes || now.After(t.reducedUntil)) {
+		t.maxBatch = s.batchCap
+	}
 }
 
 // recut requeues a rejected batch and its followers, to be sent in smaller batches.

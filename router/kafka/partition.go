@@ -21,11 +21,15 @@ type topic struct {
 	sticky     int32 // where records without a key go, -1 to be chosen
 	maxBatch   int   // bytes; less than the configured size once the broker refused more
 
+	rejectedBytes int       // of the latest batch that was too large
+	reducedUntil  time.Time // when maxBatch returns to the configured size
+
 	wanted      bool      // in the session's list of lookups
 	lookupAt    time.Time // not before
 	attempts    int       // lookups without the wanted result
 	missing     bool      // as the brokers last said
 	create      bool      // is to be created
+	created     bool      // by this session, and not yet seen in the metadata
 	deniedSince time.Time // since when it takes no records for a reason that somebody has to mend
 	eager       bool      // looked up, and made, though nothing waits for it: the dead-letter topic
 	failing     bool      // the mark for trouble
