@@ -33,11 +33,15 @@ type creation struct {
 
 // createTopic creates a topic as cfg describes it or, with validate, finds out whether it could.
 func (c *conn) createTopic(cfg *Config, name string, validate bool) (creation, error) {
-	spec := topicSpec{partitions: cfg.TopicCreation.Partitions, replicas: cfg.TopicCreation.ReplicationFactor}
-	if name == cfg.DeadLetters.Topic {
-		spec = cfg.DeadLetters.spec()
+	return c.createTopicWith(cfg, name, cfg.specOf(name), validate)
+}
+
+// specOf returns how a topic is to be created.
+func (c *Config) specOf(topic string) topicSpec {
+	if topic == c.DeadLetters.Topic {
+		return c.DeadLetters.spec()
 	}
-	return c.createTopicWith(cfg, name, spec, validate)
+	return topicSpec{partitions: c.TopicCreation.Partitions, replicas: c.TopicCreation.ReplicationFactor}
 }
 
 // createTopicWith keeps as many of the settings as the cluster accepts. A rejection does not name

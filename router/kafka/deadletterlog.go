@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -36,7 +37,7 @@ func (l *deadLetterLog) add(m *Message, partition int32, now time.Time) {
 	}
 	fields := l.log.With().Str("reason", r.Reason).Str("error", r.Detail).Str("topic", shown(r.Topic)).
 		Str("id", headerID(m)).Str("lsn", fmt.Sprintf("%X/%X", m.LSN>>32, uint32(m.LSN))).
-		Str("dead_letter_topic", l.cfg.Topic).Int32("dead_letter_partition", partition)
+		Str("dead_letter_topic", l.cfg.Topic).Int32("dead_letter_partition", partition).Str("remedy", deadLetterRemedy(r))
 	if l.cfg.LogRecord {
 		fields = fields.Bytes("key", shown(m.Key)).Int("value_bytes", len(m.Value)).Strs("headers", shownHeaders(m.Headers))
 	}
@@ -46,6 +47,12 @@ func (l *deadLetterLog) add(m *Message, partition int32, now time.Time) {
 	if l.cfg.LogEach || !now.Before(tally.quietUntil) {
 		tally.write(now)
 	}
+}
+
+// deadLetterRemedy is the remedy with which the relay would have stopped, and the step that a dead letter needs after it.
+func deadLetterRemedy(r *RecordError) string {
+	return cmp.Or(r.Hint, "correct the event, or the option or schema that the error names") +
+		"; then resend the event, see docs/incidents.md#resending-dead-letters"
 }
 
 // writeDue logs the counts whose interval has ended.

@@ -315,6 +315,16 @@ func isLeaderChange(err error) bool {
 
 // clear takes a mark back because what had failed works again.
 func (t *trouble) clear(mark *bool, now time.Time) {
+	t.unmark(mark, now, "sending to Kafka recovered")
+}
+
+// abandon takes a mark back because its records are no longer retried.
+func (t *trouble) abandon(mark *bool, now time.Time) {
+	t.unmark(mark, now, "stopped retrying records that Kafka does not accept")
+}
+
+// unmark logs the outcome when the last mark is gone.
+func (t *trouble) unmark(mark *bool, now time.Time, outcome string) {
 	if !*mark {
 		return
 	}
@@ -324,7 +334,7 @@ func (t *trouble) clear(mark *bool, now time.Time) {
 		return
 	}
 	if t.logged {
-		t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg("sending to Kafka recovered")
+		t.log.Info().Stringer("after", now.Sub(t.state.RetryingSince).Round(time.Millisecond)).Int("failures", t.state.Failures).Msg(outcome)
 	}
 	t.state.RetryingSince, t.state.Failures, t.logged = time.Time{}, 0, false
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 )
 
 // refuseRecord notes a record that can never be accepted: it goes to the dead-letter
@@ -49,7 +50,7 @@ func (s *session) settleIfEmpty(p *partition) {
 	if p.batch.n+p.queue.n == 0 {
 		s.timers.remove(p)
 		p.place = nowhere
-		s.trouble.clear(&p.failing, time.Now())
+		s.trouble.abandon(&p.failing, time.Now())
 	}
 }
 
@@ -148,7 +149,7 @@ func (s *session) refuseTopic(t *topic, code sarama.KError, detail string) {
 	for more := true; more && t.waiting.n > 0; more = all {
 		s.refused(t.waiting.pop(), t, nil, reason, detail)
 	}
-	s.trouble.clear(&t.failing, time.Now()) // nothing waits for it any more
+	s.trouble.abandon(&t.failing, time.Now()) // nothing waits for it any more
 }
 
 // wayOut is what an operator can do about a refusal.
@@ -156,8 +157,9 @@ func (s *session) wayOut(topic, reason string) string {
 	server := s.cfg.BootstrapServers[0]
 	switch reason {
 	case ReasonNoTopic:
-		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s --create --topic %s; or start with %s",
-			server, topic, repair.Setting("topic.creation.enable", "true"))
+		spec := s.cfg.specOf(topic)
+		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s %s; or start with %s",
+			server, topicadvice.CreateArgs(topic, spec.partitions, spec.replicas), repair.Setting("topic.creation.enable", "true"))
 	case codeName(sarama.ErrMessageSetSizeTooLarge):
 		return fmt.Sprintf("the record does not fit into a log segment of the topic; raise that size: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config segment.bytes=N", server, topic)
 	case codeName(sarama.ErrMessageSizeTooLarge):

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 )
 
 // quietLookups is how many answers without leaders are not yet worth a word.
@@ -119,7 +121,7 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 			t.name, len(m.Partitions), len(t.partitions))
 		return
 	}
-	t.missing, t.create, t.eager = false, false, false
+	t.missing, t.create, t.created, t.eager = false, false, false, false
 	t.internal = m.IsInternal
 	for id := len(t.partitions); id < len(m.Partitions); id++ {
 		t.partitions = append(t.partitions, &partition{topic: t, id: int32(id)})
@@ -151,7 +153,8 @@ func (s *session) found(t *topic, m *sarama.TopicMetadata, now time.Time) {
 func (s *session) logAppearance(t *topic, m *sarama.TopicMetadata) {
 	var unknown sarama.Uuid // brokers before Kafka 2.8 have no topic ids
 	recreated := t.missing
-	if before := s.topicIDs[t.name]; before != unknown && m.Uuid != unknown {
+	before, seen := s.topicIDs[t.name]
+	if before != unknown && m.Uuid != unknown {
 		recreated = before != m.Uuid
 	}
 	s.topicIDs[t.name] = m.Uuid
@@ -159,8 +162,22 @@ func (s *session) logAppearance(t *topic, m *sarama.TopicMetadata) {
 	case recreated && s.proven[t.name] && !s.isReceipts(t.name):
 		s.log.Warn().Str("topic", t.name).Int("partitions", len(m.Partitions)).
 			Msg("topic was deleted and created again, so Kafka has lost the records that it held; outbox-relay -verify true lists the missing events")
+	case t.created:
+		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("created topic")
 	case t.missing:
 		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("missing topic is now available")
+	}
+	if !seen || recreated {
+		s.checkPartitionCount(t.name, len(m.Partitions))
+	}
+}
+
+// checkPartitionCount warns about a topic that something else has created with too few partitions.
+func (s *session) checkPartitionCount(topic string, partitions int) {
+	if want := s.cfg.specOf(topic).partitions; partitions < want && !s.isReceipts(topic) {
+		s.log.Warn().Str("topic", topic).Int("partitions", partitions).Int("configured", want).
+			Str("advice", topicadvice.WhyFewerPartitions).Str("remedy", topicadvice.AddPartitions(s.cfg.BootstrapServers[0], topic, want)).
+			Msg(topicadvice.FewerPartitions)
 	}
 }
 
@@ -277,7 +294,7 @@ func (s *session) created(t *topic, made creation, now time.Time) {
 	detail := "create the topic: " + made.text
 	switch {
 	case made.code == sarama.ErrNoError:
-		t.lookupAt = now
+		t.created, t.lookupAt = true, now
 	case classify(made.code) == topicRefused:
 		s.refuseTopic(t, made.code, detail)
 	case creationBarred(made.code):
