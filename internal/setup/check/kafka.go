@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -32,8 +33,11 @@ func (n *notes) brokers(ctx context.Context) {
 		n.transactions(ctx)
 	}
 	n.targets(s)
+	reader := kafka.NewReader(n.Kafka)
+	defer reader.Close()
 	for i := range s.Topics {
 		n.topic(&s.Topics[i])
+		n.rejectingSettings(ctx, reader, &s.Topics[i])
 	}
 	n.deadLetterRetention(ctx, s)
 	if err != nil {
@@ -115,7 +119,7 @@ func (n *notes) targets(s *kafka.Facts) {
 	}
 	pattern := n.Targets.Before + "*" + n.Targets.After
 	if count == 0 && !n.Kafka.TopicCreation.Enable {
-		n.warn("topics", "-topic.creation.enable, or kafka-topics.sh --create --topic "+n.Targets.Before+"…", "no topic is named %s, and missing ones are %s: the first rows may have to wait", pattern, creation)
+		n.warn("topics", "-topic.creation.enable, or "+n.createCommand(n.Targets.Before+"…"), "no topic is named %s, and missing ones are %s: the first rows may have to wait", pattern, creation)
 		return
 	}
 	looked := ""
@@ -142,6 +146,7 @@ func (n *notes) topic(t *kafka.TopicFacts) {
 	default:
 		n.ok(check, "partitions: %d, replicas: %d, min.insync.replicas: %d", t.Partitions, t.Replicas, t.MinInSync)
 	}
+	n.partitionCount(check, t)
 	if t.Leaderless > 0 {
 		n.fail(check, fmt.Errorf("%d partitions have no leader: brokers are down", t.Leaderless))
 	}
@@ -160,7 +165,7 @@ func (n *notes) creationRepair(t *kafka.TopicFacts) string {
 	forbidden := errors.Is(t.Err, sarama.ErrTopicAuthorizationFailed) || errors.Is(t.Err, sarama.ErrClusterAuthorizationFailed)
 	switch create := n.Kafka.TopicCreation.Enable; {
 	case t.Missing && !create:
-		return "kafka-topics.sh --create --topic " + t.Name + ", or -topic.creation.enable"
+		return n.createCommand(t.Name) + ", or -topic.creation.enable"
 	case !forbidden:
 		return ""
 	case t.Name == n.trialTopic():
@@ -171,6 +176,15 @@ func (n *notes) creationRepair(t *kafka.TopicFacts) string {
 		return n.allow(t.Name, "Describe", "Write", "Create")
 	}
 	return n.allow(t.Name, "Describe", "Write")
+}
+
+// createCommand creates a topic by hand, and gives an event topic the configured counts.
+func (n *notes) createCommand(topic string) string {
+	var counts kafka.TopicCreation
+	if n.isEventTopic(topic) {
+		counts = n.Kafka.TopicCreation
+	}
+	return "kafka-topics.sh " + topicadvice.CreateArgs(topic, counts.Partitions, counts.ReplicationFactor)
 }
 
 // durability compares min.insync.replicas with the replicas.
@@ -208,6 +222,6 @@ func (n *notes) allowEventTopics(operations ...string) string {
 	return n.allow(n.Targets.Before, operations...) + " --resource-pattern-type prefixed"
 }
 
-func alter(topic, setting string, value int) string {
+func alter[N int | int64](topic, setting string, value N) string {
 	return fmt.Sprintf("kafka-configs.sh --alter --entity-type topics --entity-name %s --add-config %s=%d", topic, setting, value)
 }

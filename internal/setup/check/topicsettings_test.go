@@ -1,0 +1,85 @@
+package check_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/outbox-relay/outbox-relay/internal/setup/check"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+var advisedSetting = regexp.MustCompile(`(?:--add-config|set) ([a-z.]+)=(\w+)$`)
+
+// Each topic is named after its only unusual setting. A real broker must accept the advised value.
+func TestTopicSettingsThatRejectRecords(t *testing.T) {
+	t.Parallel()
+	const prefix = "outbox.event."
+	r := newRig(t, nil)
+	bootstrap := kafkatest.New(t, kafkaserver.Config{}).Bootstrap()
+	admin := newAdmin(t, bootstrap)
+	r.config.Kafka.BootstrapServers, r.config.Kafka.MaxRequestSize = []string{bootstrap}, 2<<20
+	settings := map[string]string{
+		"max.message.bytes":               "1048576",
+		"segment.bytes":                   "1048576",
+		"cleanup.policy":                  "compact,delete",
+		"message.timestamp.before.max.ms": "60000",
+		"message.timestamp.after.max.ms":  "0",
+	}
+	for name, value := range settings {
+		config := map[string]*string{"max.message.bytes": new("4000000")}
+		config[name] = &value
+		if _, err := admin.CreateTopic(t.Context(), 1, 1, config, prefix+name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, warning := range r.awaitTopicWarnings(t, len(settings)) {
+		advice := advisedSetting.FindStringSubmatch(warning)
+		if advice == nil || prefix+advice[1] != name {
+			t.Fatalf("%s: %s", name, warning)
+		}
+		if _, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: advice[1], Value: &advice[2]}}, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.awaitTopicWarnings(t, 0)
+}
+
+func TestOnlyEventTopicsNeedTheConfiguredPartitions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil) // whose topic has two partitions
+	r.config.Kafka.TopicCreation.Partitions = 2
+	r.awaitTopicWarnings(t, 0)
+	r.config.Kafka.TopicCreation.Partitions = 3
+	if warning := r.awaitTopicWarnings(t, 1)["outbox.event.Order"]; !strings.HasSuffix(warning, "--alter --topic outbox.event.Order --partitions 3") {
+		t.Errorf("got %q", warning)
+	}
+	r.config.Kafka.DeadLetters.Topic = "outbox.event.Order"
+	r.awaitTopicWarnings(t, 0)
+}
+
+// awaitTopicWarnings repeats the check until this many topics have a warning, because a broker applies changes
+// asynchronously. It returns the warnings with their repairs by topic, without those about replicas.
+func (r *rig) awaitTopicWarnings(t *testing.T, want int) map[string]string {
+	t.Helper()
+	for ctx := wait.Context(t, time.Minute); ; {
+		warnings := map[string]string{}
+		for _, f := range r.run(t).Checks {
+			topic, isTopic := strings.CutPrefix(f.Check, "kafka.topic ")
+			if isTopic && f.Level == check.Warning && !strings.Contains(f.Message, "replica") {
+				warnings[topic] += strings.TrimSpace(f.Message + " " + f.Repair)
+			}
+		}
+		if len(warnings) == want {
+			return warnings
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("want warnings about %d topics, got %q", want, warnings)
+		}
+	}
+}
