@@ -121,6 +121,10 @@ func (s *Set) readLines(path string, content []byte) (out []Assignment, mistakes
 // lines alone. It returns "" for an empty variable, which sets nothing in the environment either.
 func (s *Set) fromVariable(line string, shared bool) string {
 	name, text, hasValue := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+	operator := "="
+	if before, escaped := strings.CutSuffix(name, ":"); escaped {
+		name, operator = before, ":="
+	}
 	name = strings.TrimSpace(name)
 	option := s.peerVariable(name)
 	if !hasValue || option == "" && !strings.HasPrefix(name, s.prefix) {
@@ -134,11 +138,16 @@ func (s *Set) fromVariable(line string, shared bool) string {
 	switch {
 	case option == "":
 		return name + "=" + text
-	case text == "":
+	case text == "" && operator == "=":
 		return ""
 	default:
-		return option + "=" + text
+		return option + operator + text
 	}
+}
+
+// optionName removes the spaces around the name in a line, and the dashes of a pasted flag.
+func optionName(written string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(written), "-"), "-")
 }
 
 // base64End matches the last line of a PEM block, which must not be quoted as an unknown option.
@@ -146,7 +155,7 @@ var base64End = regexp.MustCompile(`^[A-Za-z0-9]+==?$`)
 
 func (s *Set) readLine(line string, seen map[string]Source, shared bool) (name, value string, err error) {
 	name, text, hasValue := strings.Cut(line, "=")
-	name = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(name), "-"), "-")
+	name = optionName(name)
 	word := leadingName.FindString(name)
 	switch o := s.inFile(word); {
 	case hasValue && word != "" && word == name && (o != nil || !base64End.MatchString(line)):

@@ -80,10 +80,10 @@ func escapedLine(name, value string) string { return name + ":=" + strconv.Quote
 // cutEscapedLine reads what escapedLine writes. found is false for a line of another form.
 func (s *Set) cutEscapedLine(line string) (name, value string, found bool, err error) {
 	name, quoted, found := strings.Cut(line, ":=")
-	if !found || s.inFile(name) == nil {
+	if name = optionName(name); !found || s.inFile(name) == nil {
 		return "", "", false, nil
 	}
-	quoted = strings.TrimSpace(quoted)
+	quoted = textfile.CutComment(quoted)
 	if value, err = strconv.Unquote(quoted); err != nil || quoted[0] != '"' {
 		return name, "", true, errors.New(name + `: the value after := must be in double quotes, with escapes such as \n, \" and \\; otherwise use =`)
 	}

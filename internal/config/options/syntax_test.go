@@ -39,6 +39,26 @@ func TestRandomlyDecoratedLinesKeepTheirValue(t *testing.T) {
 	}
 }
 
+func TestEscapedLinesAllowTheSameNamesAndComments(t *testing.T) {
+	t.Parallel()
+	const want = "a\n\"b\" # c"
+	for _, name := range []string{"slot.name", "-slot.name", "--slot.name", "OUTBOX_SAMPLE_SLOT_NAME", "export OUTBOX_SAMPLE_SLOT_NAME"} {
+		for _, rest := range []string{":=%q", " := %q", ":=%q # note", "\t:= %q # it's \"x\""} {
+			var c config
+			line := name + fmt.Sprintf(rest, want)
+			if err := sample(&c).Parse([]string{"-config", write(t, "x.conf", line)}, nil); err != nil || c.Slot != want {
+				t.Errorf("%s: got %q, %v", line, c.Slot, err)
+			}
+		}
+		for _, rest := range []string{":=", " := a", ":= # note", `:="a" b`} {
+			err := sample(&config{}).Parse([]string{"-config", write(t, "x.conf", name+rest)}, nil)
+			if err == nil || !strings.Contains(err.Error(), "must be in double quotes") {
+				t.Errorf("%s%s: got %v", name, rest, err)
+			}
+		}
+	}
+}
+
 func TestSecretsAreVerbatim(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{`"quoted"`, "a # b", "'open", "a ; b"} {
