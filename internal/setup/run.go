@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -36,6 +37,9 @@ func Run(ctx context.Context, s *settings.Settings, report provision.Reporter) (
 	admin, err := s.Administrator()
 	if err != nil {
 		return false, daemon.Configuration(err)
+	}
+	if warning := textfile.NameWarning("publication.name", s.Relay.Replication.Publication); warning != "" {
+		report.Warning(warning)
 	}
 	asAdmin := func() (*pgx.ConnConfig, error) { return admin.Copy(), nil }
 	result, err := provision.Run(ctx, config, replication.Config{Connect: asAdmin, ApplicationName: setupApplication()}, report)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -55,6 +56,9 @@ func Run(ctx context.Context, c Config) Report {
 }
 
 func (n *notes) database(ctx context.Context) {
+	if warning := textfile.NameWarning("publication.name", n.Replication.Publication); warning != "" {
+		n.warn("publication", "", "%s", warning)
+	}
 	n.postgres(ctx)
 	if n.connected {
 		n.advisories(ctx)
