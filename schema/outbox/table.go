@@ -49,9 +49,10 @@ type Table struct {
 	// stays empty and the events exist only in the write-ahead log.
 	//
 	// Use it only with -mode replication and without -slot.recover. Polling reads the
-	// table, so it loses every such event without noticing. Slot recovery, snapshots,
-	// -resend and -verify cannot see them either: an event is lost if it is committed
-	// while there is no slot, or if the slot is lost before the event is relayed.
+	// table, so it loses every such event, and reports an error only after three or
+	// more in a row have vanished. Slot recovery, snapshots, -resend and -verify cannot
+	// see them either: an event is lost if it is committed while there is no slot, or
+	// if the slot is lost before the event is relayed.
 	DeleteAtOnce bool
 
 	// Topic is the rule by which the relay finds the topic of an aggregate type. Nil

@@ -1,4 +1,4 @@
-// Package libraries_test tests the writer with other libraries, and the recipes of docs/headers.md. It is a module of
+// Package libraries_test tests the writer with other libraries, and the recipes of docs/go.md. It is a module of
 // its own so that applications do not inherit these dependencies. Run go mod tidy here after changing the root go.mod.
 package libraries_test
 

@@ -61,7 +61,7 @@ func writeProtobuf(ctx context.Context, tx pgx.Tx, order string, message proto.M
 
 func TestManualShowsTheseRecipes(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/headers.md")
+	manual, err := os.ReadFile("../../docs/go.md")
 	must(t, err)
 	source, err := os.ReadFile("recipes_test.go")
 	must(t, err)
