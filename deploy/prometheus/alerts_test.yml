@@ -470,8 +470,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, table: public.outbox }
             exp_annotations:
-              summary: A slot that the pruner does not wait for may stream public.outbox
-              description: The slot is not listed in the pruner's -slot.name.
+              summary: A slot or relay that the pruner does not list reads public.outbox
+              description: Either the pruner keeps expired rows for a relay that is down or retired, or a slot is missing from its -slot.name. outbox-pruner -check names it.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerslotunnamed
 
   - name: one failed scrape, and half an hour of them, long after the counters rose
@@ -541,3 +541,24 @@ tests:
       - eval_time: 55m
         expr: count by (slot) (ALERTS{alertname=~"OutboxRelay(DeadLetters|SchemaLost|InvalidHeaders|EventsVanish)"})
         exp_samples: [{ labels: '{slot="a"}', value: 4 }, { labels: '{slot="b"}', value: 4 }]
+
+  - name: an open dead letter outlasts a replaced pod, and is resolved by the first scrape after a redrive
+    interval: 1m
+    input_series:
+      - { series: 'outbox_relay_open_dead_letters{instance="a", slot="s"}', values: "0 0 2x18 stale" }
+      - { series: 'outbox_relay_open_dead_letters{instance="b", slot="s"}', values: "_x24 2 0 0 stale" }
+      - { series: 'outbox_relay_open_dead_letters{instance="c", slot="healthy"}', values: "0x28" }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: OutboxRelayOpenDeadLetters }
+      - eval_time: 2m
+        alertname: OutboxRelayOpenDeadLetters
+        exp_alerts: &open_dead_letters
+          - exp_labels: { severity: warning, slot: s }
+            exp_annotations:
+              summary: Slot s has dead letters that were not resent
+              description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters. Until then, the pruner keeps their rows.
+              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayopendeadletters
+      - { eval_time: 23m, alertname: OutboxRelayOpenDeadLetters, exp_alerts: *open_dead_letters }
+      - { eval_time: 24m, alertname: OutboxRelayOpenDeadLetters, exp_alerts: *open_dead_letters }
+      - { eval_time: 25m, alertname: OutboxRelayOpenDeadLetters }
+      - { eval_time: 28m, alertname: OutboxRelayOpenDeadLetters }

@@ -160,6 +160,20 @@ groups:
           description: Consumers do not receive these events. Later events of the same key are still delivered.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaydeadletters
 
+      # While no relay is scraped, the deployment's last value applies. That of a replaced pod would outlast a redrive.
+      - alert: OutboxRelayOpenDeadLetters
+        expr: |
+          (
+            max by (cluster, namespace, job, service, database, slot) (outbox_relay_open_dead_letters)
+            or last_over_time((max by (cluster, namespace, job, service, database, slot) (outbox_relay_open_dead_letters))[10m:15s])
+          ) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Slot {{ $labels.slot }} has dead letters that were not resent
+          description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters. Until then, the pruner keeps their rows.
+          runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayopendeadletters
+
       - alert: OutboxRelaySchemaLost
         expr: |
           sum by (cluster, namespace, job, service, database, slot) (
@@ -402,6 +416,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A slot that the pruner does not wait for may stream {{ $labels.table }}
-          description: The slot is not listed in the pruner's -slot.name.
+          summary: A slot or relay that the pruner does not list reads {{ $labels.table }}
+          description: Either the pruner keeps expired rows for a relay that is down or retired, or a slot is missing from its -slot.name. outbox-pruner -check names it.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxprunerslotunnamed
