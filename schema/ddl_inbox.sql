@@ -13,6 +13,9 @@ CREATE TABLE inbox (
     PRIMARY KEY (consumer, event_id)
 );
 
+-- Lets outbox-pruner find the old rows without scanning the table.
+CREATE INDEX ON inbox (processed_at);
+
 -- The newest event that a consumer has applied of each aggregate, by the number
 -- that the writer gave it. An event with a lower number is out of date. Keep the
 -- rows: without its row, an aggregate accepts any event as newer.
