@@ -35,3 +35,23 @@ func TestCheckPredictsThatRecoveryFails(t *testing.T) {
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
 	r.find(r.check(command, 3), "failover", "error")
 }
+
+func TestRecoveryIsOnAfterASwitchFromPolling(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t, newest(t), "")
+	d.setUp("-mode polling", 0)
+	poller := d.start(d.command + " -mode polling")
+	d.setUp("", 0)
+	d.write("outbox", 1, 2) // the poller stores its progress after the second setup
+	d.awaitEvents(1, 2)
+	poller.Stop(t)
+
+	running := d.startUntilStreaming()
+	d.write("outbox", 3, 4)
+	d.awaitEvents(1, 4)
+	running.Stop(t)
+	d.dropSlot()
+	d.write("outbox", 5, 6)
+	d.start(d.command).Await(t, 0, "slot recovery complete")
+	d.awaitEvents(1, 6)
+}

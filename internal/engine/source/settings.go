@@ -26,6 +26,8 @@ type Settings struct {
 	// the option that turns it off.
 	RecoverIfSetUp bool
 	RecoverOffBy   string
+
+	PayloadColumn string // only for a warning about its type
 }
 
 // queryTimeout bounds connecting and querying.
@@ -62,7 +64,14 @@ func (s *Settings) inspect(ctx context.Context, conn *pgx.Conn) (State, error) {
 	if standby && s.Recover {
 		return state, replication.Configuration.Problem("standby", "slot.recover: cannot write a checkpoint on a standby server; connect to the primary, or remove the option")
 	}
-	state.Recover = s.Recover || (s.RecoverIfSetUp && stored.RecoverySetUp && !standby)
+	// The setup for polling prepares all that slot recovery needs, but its rows do not ask for it. A later setup
+	// cannot change them under a running poller, so the mark that it leaves on the outbox counts instead.
+	if !stored.RecoverySetUp && stored.SlotRecorded && s.RecoverIfSetUp && s.Mode != polling.Polls {
+		if state.RecoverySetUp, err = progress.StoreOf(s.Polling).MarkedBySetup(ctx, conn); err != nil {
+			return state, err
+		}
+	}
+	state.Recover = s.Recover || (s.RecoverIfSetUp && state.RecoverySetUp && !standby)
 	slot, err := querySlot(ctx, conn, s.Replication.Slot)
 	state.Slot = slot.state
 	return state, err
