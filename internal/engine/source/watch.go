@@ -37,7 +37,7 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 	m.stopWatching = background(context.WithoutCancel(ctx), func(ctx context.Context) {
 		defer background(ctx, m.logContact)()
 		if first {
-			defer background(ctx, m.warnAboutOverlookedTables)()
+			defer background(ctx, m.warnAboutTables)()
 		}
 		task(ctx)
 	})

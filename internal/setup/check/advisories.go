@@ -36,10 +36,12 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range selection.Selected {
-		if err := n.largeObjectPayload(ctx, conn, t); err != nil {
-			return err
-		}
+	largeObjects, err := selection.LargeObjectPayloads(ctx, conn, n.RouterOptions.EventPayload)
+	if err != nil {
+		return err
+	}
+	for _, problem := range largeObjects {
+		n.warn("payload", "", "%v", problem)
 	}
 	return errors.Join(n.overlooked(ctx, conn, selection), n.headers(ctx, conn, selection.Selected),
 		n.suggest(ctx, conn, selection.Selected, selection.Others))
@@ -55,18 +57,6 @@ func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstat
 			n.warn("other_table", "", "%s also looks like an outbox, but is not relayed; if the application writes events to it, "+
 				"add %s to %s", t, dbstate.Pattern(t.Name), repair.Option("table.include.list"))
 		}
-	}
-	return err
-}
-
-func (n *notes) largeObjectPayload(ctx context.Context, conn *pgx.Conn, t dbstate.RankedTable) error {
-	var isOID bool
-	column := n.RouterOptions.EventPayload
-	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
-		WHERE a.attrelid = $1 AND a.attname = $2 AND 'oid'::regtype IN (t.oid, t.typbasetype))`, t.OID, column).Scan(&isOID)
-	if isOID {
-		n.warn("payload", "", "column %s of %s has type oid, so records would contain a large object's number instead of its content; "+
-			"store the payload as text, jsonb or bytea (with JPA, remove @Lob)", column, t)
 	}
 	return err
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
-// warnAboutOverlookedTables names the tables that may be the real outbox. A wrong name in
-// table.include.list otherwise looks like a healthy relay without events.
-func (m *Manager) warnAboutOverlookedTables(ctx context.Context) {
+// warnAboutTables names the mistakes with which a relay looks healthy: a payload that is a large object, and a
+// table that may be the real outbox, but is not in table.include.list.
+func (m *Manager) warnAboutTables(ctx context.Context) {
 	lists := &m.cfg.Replication.Tables
 	if lists.None {
 		return
@@ -20,6 +20,13 @@ func (m *Manager) warnAboutOverlookedTables(ctx context.Context) {
 		if err != nil {
 			return err
 		}
+		largeObjects, err := selection.LargeObjectPayloads(ctx, conn, m.cfg.PayloadColumn)
+		if err != nil {
+			return err
+		}
+		for _, problem := range largeObjects {
+			m.cfg.Log.Warn().Err(problem).Msg("the payload column refers to a large object")
+		}
 		tables, err := selection.Overlooked(ctx, conn, m.cfg.Polling.Name, false)
 		for _, t := range tables {
 			m.cfg.Log.Warn().Stringer("table", t.Name).
@@ -28,6 +35,6 @@ func (m *Manager) warnAboutOverlookedTables(ctx context.Context) {
 		return err
 	})
 	if err != nil {
-		m.cfg.Log.Debug().Err(err).Msg("cannot look for other outbox tables")
+		m.cfg.Log.Debug().Err(err).Msg("cannot examine the outbox tables")
 	}
 }
