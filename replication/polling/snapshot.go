@@ -52,6 +52,7 @@ const maxCounted = 100_000
 func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progress.Row) error {
 	var last int64
 	var message string
+	advice := "to send them, run outbox-relay with -resend"
 	switch {
 	case row.Fresh && !s.cfg.Before:
 		last, message = row.Done, "rows that were in the table before polling was set up are not sent"
@@ -59,6 +60,9 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 		message = "snapshot.mode has no effect after the first start, so rows that predate the setup are not sent now"
 		if row.Start != nil {
 			last = *row.Start
+		}
+		if s.cfg.Recover || row.Start == nil { // the row does not record the snapshot that precedes a stream
+			advice = "an earlier snapshot may have delivered them; to find any that Kafka lacks, run outbox-relay with -verify"
 		}
 	default:
 		return nil
@@ -71,7 +75,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 	}
 	if rows > 0 {
 		o.log.Warn().Int64("rows_before", rows).Bool("count_truncated", rows == maxCounted).
-			Msgf("%s; to send them, run outbox-relay with -resend '%s'", message, condition)
+			Msgf("%s; %s '%s'", message, advice, condition)
 	}
 	return nil
 }

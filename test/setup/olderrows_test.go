@@ -1,6 +1,7 @@
 package setup_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -18,4 +19,29 @@ func TestResendOfOlderRowsAdvisesAnOrder(t *testing.T) {
 	}
 	r.mustShell(command + " -resend true -snapshot.order.by payload -resend.confirm")
 	r.awaitEvents(1, 6)
+}
+
+func TestAdviceAfterASnapshotIsToVerify(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t, newest(t), debeziumOutbox, "snapshot.mode=initial")
+	d.write("outbox", 1, 1)
+	d.setUp("", 0)
+	d.start(d.command).Stop(t)
+	d.awaitEvents(1, 1)
+	out := d.setUp("-slot.recover", 0)
+	verify := regexp.MustCompile(`-verify '.*'`).FindString(out)
+	if verify == "" || strings.Contains(out, "-resend") {
+		t.Fatalf("want the advice to verify, and not to resend:\n%s", out)
+	}
+	running := d.start(d.command)
+	d.await("there is a checkpoint", `SELECT FROM outbox_relay WHERE checkpoint_at IS NOT NULL`)
+	d.mustShell(d.command + " " + verify)
+	running.Stop(t)
+
+	d.dropSlot()
+	running = d.start(d.command)
+	running.Await(t, 0, "slot recovery complete")
+	if log := running.Stderr(); !strings.Contains(log, "-verify '") || strings.Contains(log, "-resend '") {
+		t.Errorf("want the recovery's advice to verify, and not to resend:\n%s", log)
+	}
 }

@@ -11,7 +11,15 @@ BEGIN
         INTO setup FROM $row stored WHERE fresh;
     advice := format('To send them, add -snapshot.mode initial to the relay''s first start, or run it later with -resend ''%I <= %s''',
         $attribute, setup.done);
-    IF NOT FOUND THEN
+    SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p
+        LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = target
+        WHERE setup.streams AND $publications AND p.pubinsert AND (r.oid IS NOT NULL OR EXISTS (SELECT FROM pg_publication_tables t
+            WHERE t.pubname = p.pubname AND ARRAY[t.schemaname, t.tablename]::text[] = parse_ident(outbox_name)));
+    IF published_for IS NOT NULL THEN
+        advice := format('A snapshot may have delivered them already. To find any that Kafka lacks, run the relay with -verify ''%I <= %s''',
+            $attribute, setup.done);
+    END IF;
+    IF setup.done IS NULL THEN
         NULL;
     -- If the script runs in one transaction, it still holds its locks, and writers would wait for the count.
     ELSIF EXISTS (SELECT FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'relation'
@@ -20,10 +28,6 @@ BEGIN
     THEN
         RAISE WARNING 'the existing rows of % will not be sent, unless a slot holds them', outbox_name USING ERRCODE = $unsent, HINT = advice;
     ELSE
-        SELECT max(age(coalesce(r.xmin, p.xmin))) INTO published_for FROM pg_publication p
-            LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = target
-            WHERE setup.streams AND $publications AND p.pubinsert AND (r.oid IS NOT NULL OR EXISTS (SELECT FROM pg_publication_tables t
-                WHERE t.pubname = p.pubname AND ARRAY[t.schemaname, t.tablename]::text[] = parse_ident(outbox_name)));
         EXECUTE format('SELECT count(*) FROM %s t WHERE t.%I <= $1 AND ($2 IS NULL OR age(t.xmin) > $2)', target, $attribute)
             INTO older USING setup.done, published_for;
     END IF;
