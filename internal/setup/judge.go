@@ -59,7 +59,8 @@ func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
 		return err
 	}
 	err = j.pruner(ctx, config, asItself)
-	if err == nil || j.result.PrunerHasRun || ctx.Err() != nil {
+	decision := provision.Decide(provision.BrokenPruner, provision.Circumstances{PrunerInUse: j.result.PrunerHasRun})
+	if err == nil || decision == provision.Fail || ctx.Err() != nil {
 		return err
 	}
 	for _, problem := range daemon.Apart(err) {
@@ -135,28 +136,44 @@ func (j *setupJudge) relay(ctx context.Context, asItself bool) error {
 	// These queries have no timeout of their own, so a server that stops answering would hold the deployment forever.
 	ctx, cancel := context.WithTimeout(ctx, check.Timeout)
 	defer cancel()
-	verdict := source.Assess(config.Settings, config.Read(ctx, source.ForCheck))
+	facts := config.Read(ctx, source.ForCheck)
 	var errs []error
-	for _, p := range verdict.Problems {
+	for _, p := range source.Assess(config.Settings, facts).Problems {
 		for _, cause := range daemon.Apart(p.Err) {
-			switch {
-			case (!asItself && dependsOnLogin(p.Subject, cause)) || (j.result.Locked != nil && causedByLock(p, cause)):
-			case p.Effect == source.KeepsPolling && p.Subject == source.AboutReplication:
-				// The obstacle lies outside the database, such as in a pooler, and polling delivers every event meanwhile.
-				j.report.Warning(check.KeepsPolling + cause.Error())
-			case p.Fails():
-				errs = appendDistinct(errs, &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause})
-			case p.Effect == source.Incomplete:
-				errs = appendDistinct(errs, daemon.Configuration(cause))
-			case p.Effect == source.Untracked, p.Effect == source.Unprotected:
-				j.report.Warning(check.Unprotected + cause.Error())
-			case replication.Reason(cause) == repair.ReasonTableUnnamed:
-				j.report.Warning(cause.Error())
+			defect := provision.Classify(p, cause, facts.Tables)
+			circumstances := provision.Circumstances{
+				Unproven: (!asItself && dependsOnLogin(p.Subject, cause)) || (j.result.Locked != nil && causedByLock(p, cause)),
+				OwesRows: j.result.OwesRows,
+			}
+			switch provision.Decide(defect, circumstances) {
+			case provision.Fail:
+				errs = appendDistinct(errs, failure(defect, p, cause))
+			case provision.Warn:
+				j.report.Warning(consequences[p.Effect] + cause.Error())
+			case provision.Ignore:
 			}
 		}
 	}
 	j.warnAboutUnsent(ctx, check.Config{Config: config, RouterOptions: j.Router, DefaultTables: j.TablesAreDefault()})
 	return errors.Join(errs...)
+}
+
+// consequences begin the warnings, as they do in -check.
+var consequences = map[source.Effect]string{
+	source.KeepsPolling: check.KeepsPolling,
+	source.Untracked:    check.Unprotected,
+	source.Unprotected:  check.Unprotected,
+}
+
+// failure returns the error for one cause of a problem, with the relay's own exit code if it has one.
+func failure(defect provision.Defect, p source.Problem, cause error) error {
+	if p.Fails() {
+		return &daemon.ExitError{Code: relay.ExitCode(p.Err), Err: cause}
+	}
+	if defect == provision.NoSlotRecovery {
+		cause = fmt.Errorf("%s: %w", provision.OwedRowsBlocked, cause)
+	}
+	return daemon.Configuration(cause)
 }
 
 func dependsOnLogin(subject source.Subject, cause error) bool {

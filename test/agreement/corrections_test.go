@@ -32,8 +32,8 @@ var correctedResults = []correction{
 		until: release.Fifth, steps: []step{relaying}, says: "cannot recover the events that the replication slot has skipped",
 	},
 	{
-		name:  "-setup promised to send a joining table from its first row, although its position column prevented that",
-		until: release.Fourth, steps: anySetup, says: "the existing rows of a new outbox cannot be sent",
+		name:  "-setup promised to send a joining table from its first row, although a position column or the progress table prevented that",
+		until: release.Sixth, steps: anySetup, says: owedRows,
 	},
 	{
 		name:  "if a joining table's position column prevented sending its older rows, the relay skipped them and sent the newer ones",
@@ -41,8 +41,8 @@ var correctedResults = []correction{
 		where: behavior.skipsAnEvent,
 	},
 	{
-		name:  "-setup published a table again, although its position column prevented the recovery of the events written meanwhile",
-		until: release.Fourth, steps: anySetup, says: "was unpublished cannot be sent",
+		name:  "-setup published a table again, although the events written meanwhile could not be recovered",
+		until: release.Sixth, steps: anySetup, says: "was unpublished cannot be sent",
 	},
 	{
 		name:  "-setup added the outbox to another relay's publication, which stops that relay",

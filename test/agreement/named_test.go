@@ -16,6 +16,7 @@ import (
 const (
 	polling     = "mode=polling"
 	appOutbox   = "table.include.list=app.outbox"
+	owedRows    = "the existing rows of a new outbox cannot be sent"
 	progressRLS = `ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY`
 )
 
@@ -60,24 +61,28 @@ func accessStates() []state {
 		{name: "joining table with an unusable position, in a publication for all tables", history: relayed,
 			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`, createSlot},
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
-			damage: []string{unusableAudit}, says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
+			damage: []string{unusableAudit}, exit: 2, says: []string{owedRows, "caches 20"}, repeats: true, complete: true},
 		{name: "joining table with an unusable position, in a publication for a schema", since: 15, history: relayed,
 			sql:     []string{plainOutbox, identity, `CREATE PUBLICATION outbox_relay FOR TABLES IN SCHEMA public WITH (publish = 'insert')`, createSlot},
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
-			damage: []string{unusableAudit}, says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
+			damage: []string{unusableAudit}, exit: 2, says: []string{owedRows, "caches 20"}, repeats: true, complete: true},
 		{name: "joining table with an unusable position, and a row that the slot lacks", history: relayed,
 			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
 			damage: []string{unusableAudit}, prepare: func(w *world) {
 				w.write("postgres")
 				w.exec(`ALTER PUBLICATION outbox_relay ADD TABLE audit`)
 			},
-			says: []string{"may wait until its position is repaired", unprotected, "caches 20"}, complete: true},
+			exit: 2, says: []string{owedRows, "caches 20"}, repeats: true, complete: true},
+		{name: "joining table, and row-level security on the progress table", history: relayed,
+			changes: []string{"table.include.list=public.outbox,public.audit"}, tables: []string{"public.outbox", "public.audit"},
+			damage: []string{progressRLS, `CREATE TABLE audit (LIKE outbox INCLUDING ALL)`},
+			exit:   2, says: []string{owedRows, "row-level security"}, repeats: true, complete: true},
 		{name: "joining table, without recovery", history: relayed, damage: []string{`CREATE TABLE audit (LIKE outbox INCLUDING ALL)`},
 			changes: []string{"table.include.list=public.outbox,public.audit", "slot.recover=false"}, tables: []string{"public.outbox", "public.audit"},
 			says: []string{"public.audit will not be sent", "-resend"}, omits: []string{"first row"}, finally: resendAudit},
 		{name: "joining table with an unusable position, without recovery", history: relayed, damage: []string{unusableAudit},
 			changes: []string{"table.include.list=public.outbox,public.audit", "slot.recover=false"}, tables: []string{"public.outbox", "public.audit"},
-			says: []string{"public.audit will not be sent", "-resend"}, omits: []string{"first row", "may wait"}, finally: resendAudit},
+			says: []string{"public.audit will not be sent", "-resend"}, omits: []string{"first row"}, finally: resendAudit},
 		{name: "unpublished table with an unusable position", history: relayed,
 			damage: []string{`ALTER PUBLICATION outbox_relay DROP TABLE outbox`, cacheSequence},
 			exit:   2, says: []string{"was unpublished cannot be sent", "caches 20"}, repeats: true, complete: true},

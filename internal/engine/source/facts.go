@@ -38,6 +38,7 @@ type Facts struct {
 type Tables struct {
 	Err      error // why they could not be examined
 	Ready    int
+	Unready  int
 	Problems error // of the tables that are not ready
 	Halted   error // positions are being reused
 
@@ -144,6 +145,7 @@ func (s *Settings) readTables(ctx context.Context, state State, purpose Purpose)
 			return err
 		}
 		t.Ready, t.Problems = len(found.Ready), found.Problems
+		t.Unready = len(found.ProblemsOf) - t.Ready
 		if t.Ready > 0 && state.involvesPolling() {
 			t.Halted = progress.StoreOf(s.Polling).CheckHalted(ctx, conn, purpose == ForCheck)
 		}

@@ -82,7 +82,7 @@ func (n *newTables) examine(ctx context.Context, conn *pgx.Conn, s *Settings, ta
 			n.settled[t.OID] = true
 			continue
 		}
-		problems = append(problems, untrackedProblem(&t, found.ProblemsOf[t.OID]))
+		problems = append(problems, found.WarnIfReplacing(untrackedProblem(&t, found.ProblemsOf[t.OID])))
 	}
 	n.problem = errors.Join(problems...)
 	return nil

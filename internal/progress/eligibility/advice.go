@@ -66,6 +66,19 @@ func checkTable(c *progress.Config, t *Table, role string) []error {
 	return errs
 }
 
+// ReplacementHazard warns about a new outbox that may take the place of another one.
+const ReplacementHazard = "Once it is set up, all of its rows are sent, so any that were copied from an earlier outbox become duplicates, " +
+	"even with exactly-once delivery (see docs/recipes.md#partitioning-an-existing-outbox)"
+
+// WarnIfReplacing adds ReplacementHazard to a request for the setup of a new table, if the relay has lost another one.
+// The warning of the setup itself can be too late, because a running relay starts to send within seconds.
+func (r *Result) WarnIfReplacing(err error) error {
+	if setup, ok := errors.AsType[*repair.Setup](err); ok && r.hasRetiredTable {
+		setup.Err = fmt.Errorf("%w. %s", setup.Err, ReplacementHazard)
+	}
+	return err
+}
+
 // checkSetUp reports a table that lacks its position column or its progress row.
 func checkSetUp(ctx context.Context, conn *pgx.Conn, c *progress.Config, t *Table) error {
 	switch {

@@ -22,6 +22,8 @@ type Result struct {
 	ProblemsOf map[uint32][]error
 	// Dropped explains the progress rows of tables that no longer exist. They keep nothing from working.
 	Dropped error
+
+	hasRetiredTable bool // a progress row belongs to a table that is dropped or no longer selected
 }
 
 // Outboxes checks all outbox tables, and locks none of them. It fails if no table matches the options.
@@ -49,12 +51,16 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 		}
 	}
 
-	survey = &Result{ProblemsOf: make(map[uint32][]error)}
+	survey = &Result{ProblemsOf: make(map[uint32][]error), hasRetiredTable: stored.dropped || stored.orphans != nil}
 	problems := []error{denied}
 	for _, t := range tables {
 		var wrong []error
 		if denied == nil {
-			wrong = append(wrong, checkSetUp(ctx, conn, c, t))
+			missing := checkSetUp(ctx, conn, c, t)
+			if t.Mode == "" {
+				missing = survey.WarnIfReplacing(missing)
+			}
+			wrong = append(wrong, missing)
 		}
 		wrong = append(wrong, checkTable(c, t, role)...)
 		if denied == nil && errors.Join(wrong...) == nil {

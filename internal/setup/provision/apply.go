@@ -38,6 +38,8 @@ type Result struct {
 	PrunerIsForeign bool
 	// PrunerHasRun means that a pruner has recorded a pass over one of the outboxes.
 	PrunerHasRun bool
+	// OwesRows means that an outbox has rows which only polling can send.
+	OwesRows bool
 	// MissingInboxes lists the tables of inbox.table that the application has yet to create.
 	MissingInboxes []replication.Name
 	// Locked lists the tables that a query would have to wait for.
@@ -110,6 +112,7 @@ func (r *runner) run(ctx context.Context) (err error) {
 	r.tell(r.report.Note, notes)
 	r.result.PrunerIsForeign, r.result.Locked = plan.PrunerIsForeign, plan.Locked
 	r.result.PrunerHasRun, r.result.MissingInboxes = plan.PrunerHasRun, plan.MissingInboxes
+	r.result.OwesRows = plan.OwesRows
 	if len(r.errs) == 0 {
 		err = r.checkComplete(plan)
 	}
@@ -177,6 +180,9 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	facts, err := Inspect(ctx, r.conn, r.config)
 	if err != nil {
 		return nil, explain(err)
+	}
+	for _, t := range facts.outboxes {
+		t.justCreated = r.outcomes[outboxCreation(t)] == applied
 	}
 	if facts.rows != nil {
 		return NewPlan(r.config, facts)

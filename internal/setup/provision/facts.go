@@ -34,6 +34,8 @@ type Facts struct {
 
 	rows    map[uint32]progress.Registration // by outbox; nil if the current user cannot read them
 	slotRow *progress.Registration           // for a relay whose tables have no position
+	// unsentSinceJoining lists the outboxes whose rows from before their setup the relay has yet to send.
+	unsentSinceJoining []uint32
 	// rowsHidden reports that only row-level security keeps the current user from reading the rows.
 	rowsHidden bool
 	// progressMigrated reports that the progress table has the columns of this release.
@@ -47,14 +49,15 @@ type Facts struct {
 	relations []dbstate.Relation // all of the database; only Inspect uses them
 }
 
-// Inspect reads the state in a fixed number of queries, as any role. It locks an outbox
-// table only to measure one that is not set up.
+// Inspect reads the state as any role. It locks an outbox table, or spends a query on
+// it alone, only to measure one that is not set up.
 func Inspect(ctx context.Context, conn *pgx.Conn, c *Config) (*Facts, error) {
 	f := &Facts{}
 	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, Settings: pgsession.Settings{"lock_timeout": repair.LockTimeout}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
-			f.readServer, f.readTables, f.readProgress, f.readContents, f.readAccess, f.readNeighbors, f.readLocks, f.readPrunerState,
+			f.readServer, f.readTables, f.readProgress, f.readLocks, f.readContents, f.readReplacements,
+			f.readAccess, f.readNeighbors, f.readPrunerState,
 		} {
 			if err := read(ctx, conn, c); err != nil {
 				return err
@@ -116,6 +119,9 @@ func (f *Facts) readProgress(ctx context.Context, conn *pgx.Conn, c *Config) err
 		default:
 			f.rows[row.OID] = row
 		}
+	}
+	if err == nil && access.Migrated {
+		f.unsentSinceJoining, err = progress.Store{Table: c.Script.Progress, Relay: c.Script.Name}.UnsentSinceJoining(ctx, conn)
 	}
 	return err
 }

@@ -24,6 +24,10 @@ type table struct {
 	unindexed []*dbstate.Table
 	large     bool // it lacks the index, and is too large to scan while writers wait
 	neverUsed bool // it is empty, and its sequence has not handed out a position
+	empty     bool
+
+	justCreated     bool  // by an earlier plan of this run
+	replacementRows int64 // its number of rows, if it may replace another outbox
 }
 
 func (t *table) isNew() bool { return t.OID == 0 }
@@ -135,8 +139,9 @@ func (f *Facts) readContents(ctx context.Context, conn *pgx.Conn, c *Config) err
 	const largeBytes = 8 << 20
 	mayBeFirst := !f.hasProgress() && f.slot.State == dbstate.SlotMissing
 	measured := slices.DeleteFunc(slices.Clone(f.outboxes), func(t *table) bool {
-		mayJoinUnusable := !f.hasRow(t.OID) && len(f.rows) > 0 && !t.Position.Meets(dbstate.ForSetup)
-		return (t.Position.Sequence == "" && !c.AddPosition) || (t.Position.Indexed && !mayBeFirst && !mayJoinUnusable)
+		// Measuring waits for a lock, and one tenant's maintenance must not keep the others from their setup.
+		mayJoin := !f.hasRow(t.OID) && len(f.rows) > 0 && !slices.Contains(f.locked, t.String())
+		return (t.Position.Sequence == "" && !c.AddPosition) || (t.Position.Indexed && !mayBeFirst && !mayJoin)
 	})
 	sequences := make([]uint32, len(measured))
 	for i, t := range measured {
@@ -150,6 +155,7 @@ func (f *Facts) readContents(ctx context.Context, conn *pgx.Conn, c *Config) err
 	return replication.EachRow(ctx, conn, []any{&n, &size, &unused}, func() error {
 		t := measured[n-1]
 		t.large, t.neverUsed = !t.Position.Indexed && size > largeBytes, unused && size == 0
+		t.empty = size == 0
 		return nil
 	}, `SELECT n, (SELECT coalesce(sum(pg_relation_size(member)), 0)::int8 FROM `+dbstate.MembersSQL("ARRAY[t.outbox]")+` m),
 			CASE WHEN counter = 0 THEN false ELSE pg_sequence_last_value(counter) IS NULL END

@@ -85,11 +85,17 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 		onPosition = append(onPosition, p.forPruner(pruner, install.SequencePrivileges))
 	}
 	for _, application := range p.Applications {
+		if t.isNew() { // an ORM reads the generated columns back with RETURNING
+			onTable = append(onTable, required(application, "SELECT"))
+		}
 		onTable = append(onTable, required(application, "INSERT"))
 	}
 	p.grantTable(step, t.Name, onTable...)
 	for _, application := range p.Applications {
 		p.admit(step, t, application, insertCommand, "row-level security rejects the inserts of role "+application)
+		if t.justCreated {
+			p.admitReturning(step, t, application)
+		}
 		for _, sequence := range t.sequences {
 			p.grant(step, sequenceObject(sequence.Name), need{application, "USAGE", "role " + application + " cannot insert rows that draw from a sequence"})
 		}
@@ -101,6 +107,22 @@ func (p *planner) grantOutbox(step *Step, t *table, positioned bool) {
 		object := "the position sequence of " + t.String()
 		for _, n := range p.lacking(object, onPosition...) {
 			step.addChange(n.change(object), ddl.GrantSequence(n.privileges, t.Name, p.Script.Position, n.role))
+		}
+	}
+}
+
+// suggestSelectGrants leaves it to the operator to let an application read an existing outbox, which may hold the events of others.
+func (p *planner) suggestSelectGrants() {
+	for _, application := range p.Applications {
+		var tables []string
+		for _, t := range p.outboxes {
+			if key := (privilege{application, t.SQL(), "SELECT"}); !p.held[key] && !p.granted[key] {
+				tables = append(tables, t.SQL())
+			}
+		}
+		if tables != nil {
+			p.note("role %s cannot use INSERT ... RETURNING, as most ORMs do. If it needs that, and may read all events, run:\n\t%s;",
+				application, repair.GrantTable("SELECT", strings.Join(tables, ", "), application))
 		}
 	}
 }

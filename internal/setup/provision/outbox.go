@@ -99,7 +99,7 @@ func (p *planner) planOutbox(t *table) {
 		step.add(Track, "index the position of "+t.String(), p.Script.CreateIndex(t.Name, false))
 	}
 	p.grantOutbox(step, t, tracked || t.isNew())
-	published := !p.cannotRecoverUnpublished(t) && p.publish(step, t)
+	published := !p.staysUnpublished(t) && p.publish(step, t)
 	if tracked || !p.tracked {
 		p.mark(step, t)
 	}
@@ -120,12 +120,16 @@ func (p *planner) planOutbox(t *table) {
 	}
 }
 
+func outboxCreation(t *table) Change {
+	return Change{Kind: CreateTable, Text: "create the outbox " + t.String()}
+}
+
 func (p *planner) createOutbox(step *Step, t *table) {
 	if p.offline { // a grant needs the sequence's name
 		t.Position.Sequence = p.Script.SequenceName(t.Name)
 	}
 	p.createSchema(step, CreateTable, t.Schema)
-	step.add(CreateTable, "create the outbox "+t.String(), p.Script.CreateOutbox(t.Name, p.Layout, t.Position.Sequence)...)
+	step.addChange(outboxCreation(t), p.Script.CreateOutbox(t.Name, p.Layout, t.Position.Sequence)...)
 	p.createdTables = append(p.createdTables, t.Name)
 	if guessed := p.Script.GuessedColumns(p.Layout); guessed != nil && p.plan.guesses == "" {
 		p.plan.guesses = fmt.Sprintf(guessesNote, strings.Join(guessed, ", "), t.SQL())
@@ -154,20 +158,14 @@ func (p *planner) mayTrack(t *table) bool {
 		p.needsOperator(fmt.Errorf("%s is a partition, which polling and slot recovery cannot read on its own; list its parent in %s",
 			t, repair.Option("table.include.list")))
 	case t.hasPosition() && !t.Position.Meets(dbstate.ForSetup):
-		if p.streamsDespitePosition(t) {
-			if p.joinsWithRows(t) && !p.NoRecovery {
-				p.warn("the events of %s may wait until its position is repaired, because the slot may lack its existing rows", t)
-			}
-			return t.Position.Sequence != ""
+		// A stream needs no position, but it needs the table's progress row, which cannot be added without a sequence.
+		hasSequence := t.Position.Sequence != ""
+		streams := p.mayStream() && (p.hasRow(t.OID) || hasSequence)
+		if Decide(UnusablePosition, Circumstances{NeedsPolling: !streams, OwesRows: p.owesRows(t)}) != Fail {
+			return hasSequence
 		}
 		for _, defect := range t.Position.Check(dbstate.ForSetup) {
-			err := p.explainPosition(t, defect)
-			if p.joinsWithRows(t) {
-				err = fmt.Errorf("the existing rows of a new outbox cannot be sent: %w", err)
-			} else if p.cannotRecoverUnpublished(t) {
-				err = fmt.Errorf("the events that were written while %s was unpublished cannot be sent: %w", t, err)
-			}
-			p.addProblem(err)
+			p.addProblem(p.withOwedRows(t, p.explainPosition(t, defect)))
 		}
 	case !t.hasPosition() && !p.AddPosition:
 		p.plan.LacksPosition = append(p.plan.LacksPosition, t.Name)
@@ -181,23 +179,6 @@ func (p *planner) mayTrack(t *table) bool {
 	}
 	return false
 }
-
-// streamsDespitePosition reports whether an unusable position may cost only slot recovery. A stream needs no position, but
-// it needs the table's progress row. The verdict that follows the plan fails if the relay would have to poll, and otherwise warns.
-func (p *planner) streamsDespitePosition(t *table) bool {
-	return p.mayStream() && !p.cannotRecoverUnpublished(t) && (p.hasRow(t.OID) || t.Position.Sequence != "")
-}
-
-// cannotRecoverUnpublished reports an unpublished table whose position keeps slot recovery from sending the events that
-// the slot lacks. It stays unpublished until that is repaired, because the next plan could not tell that events are missing.
-func (p *planner) cannotRecoverUnpublished(t *table) bool {
-	unusable := t.hasPosition() && !t.Position.Meets(dbstate.ForSetup)
-	owesEvents := !p.NoRecovery && (p.hasRow(t.OID) || p.joinsWithRows(t))
-	return unusable && owesEvents && p.mayStream() && (p.publication == nil || p.needsPublishing(t))
-}
-
-// joinsWithRows reports a table whose existing rows may not be in the slot, so that polling must send them.
-func (p *planner) joinsWithRows(t *table) bool { return !p.hasRow(t.OID) && p.joins(t) && !t.neverUsed }
 
 // explainPosition adds to a defect what the operator must do about it.
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
@@ -234,6 +215,7 @@ func (p *planner) track(step *Step, t *table) {
 			"To send them, run outbox-relay with %s set to only this table, and -resend true", t, repair.Option("table.include.list"))
 	case start.Adopt:
 		text += ", starting at its first row"
+		p.warnAboutReplacement(t)
 	}
 	step.add(Track, text, p.Script.Track(t.Name, start))
 }

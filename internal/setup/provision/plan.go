@@ -85,6 +85,8 @@ type Plan struct {
 	PrunerIsForeign bool
 	// PrunerHasRun means that a pruner has recorded a pass over one of the outboxes.
 	PrunerHasRun bool
+	// OwesRows means that an outbox has rows which only polling can send.
+	OwesRows bool
 	// MissingInboxes lists the tables of inbox.table that the application has yet to create.
 	MissingInboxes []replication.Name
 	// Locked lists the tables that a query would have to wait for.
@@ -146,8 +148,10 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	}
 	p.checkProgressAccess()
 	p.warnAboutNewTables()
+	p.suggestSelectGrants()
 	p.describeResult()
 	p.plan.Locked, p.plan.PrunerHasRun = p.locked, p.prunerHasRun
+	p.plan.OwesRows = slices.ContainsFunc(p.wanted, p.owesRows)
 	return &p.plan, nil
 }
 
@@ -250,14 +254,23 @@ func (p *planner) planProgress() {
 	p.plan.add(step)
 }
 
-// checkProgressAccess reports what keeps the relay from its progress once no grant is left to make. A relay
-// that need not poll first may be able to stream without its progress, so that case is left to the rules of startup.
+// progressIsUnusable reports whether something keeps the relay from its progress once no grant is left to make.
+func (p *planner) progressIsUnusable() bool {
+	return p.progressProblem != nil && !p.grantsOn(p.Script.Progress, p.Relay.Name)
+}
+
 func (p *planner) checkProgressAccess() {
-	if p.streams() && (p.slot.State == dbstate.SlotUsable || !p.tracked) {
+	if !p.progressIsUnusable() || p.relayIsBlind {
 		return
 	}
-	if p.progressProblem != nil && !p.relayIsBlind && !p.grantsOn(p.Script.Progress, p.Relay.Name) {
-		p.addProblem(p.progressProblem)
+	problem := p.progressProblem
+	circumstances := Circumstances{NeedsPolling: !p.streams() || (p.tracked && !p.mayStream())}
+	if at := slices.IndexFunc(p.wanted, p.owesRows); at >= 0 {
+		circumstances.OwesRows = true
+		problem = fmt.Errorf("%w\nThen %s again", p.withOwedRows(p.wanted[at], problem), repair.RunSetup())
+	}
+	if Decide(UnusableProgress, circumstances) == Fail {
+		p.addProblem(problem)
 	}
 }
 

@@ -12,9 +12,13 @@ import (
 // pruner, so a deployment that has none must not fail for its sake.
 const UnusedPruner = "outbox-pruner has not run on this outbox yet, and would not work"
 
+func (p *planner) failsForPruner() bool {
+	return Decide(BrokenPruner, Circumstances{PrunerInUse: p.prunerHasRun}) == Fail
+}
+
 // withoutPruner is Change.without for a change that only the pruner depends on.
 func (p *planner) withoutPruner() string {
-	if p.prunerHasRun {
+	if p.failsForPruner() {
 		return ""
 	}
 	return UnusedPruner
@@ -25,7 +29,7 @@ func (p *planner) forPruner(role, privileges string) need {
 }
 
 func (p *planner) addPrunerProblem(err error) {
-	if p.prunerHasRun {
+	if p.failsForPruner() {
 		p.addProblem(fmt.Errorf("the pruner: %w", err))
 	} else {
 		p.warn("%s: %v", UnusedPruner, err)

@@ -84,7 +84,7 @@ func (p *planner) planPublication() {
 			p.addProblem(start.NoInserts(name))
 		}
 		return
-	case slices.ContainsFunc(p.wanted, p.cannotRecoverUnpublished):
+	case slices.ContainsFunc(p.wanted, p.staysUnpublished):
 		return
 	case p.slot.State == dbstate.SlotUsable:
 		p.warn("slot %q exists without publication %s, so it does not hold the events written meanwhile; "+

@@ -40,6 +40,19 @@ func (p *planner) admit(step *Step, t *table, role string, cmd command, without 
 		"CREATE POLICY "+replication.Quote(policy)+" ON "+t.SQL()+" "+fmt.Sprintf(clause, replication.Quote(role)))
 }
 
+// admitReturning lets an application read back the rows that it inserts, which needs a policy for SELECT.
+func (p *planner) admitReturning(step *Step, t *table, role string) {
+	if !p.denies(t, role, selectCommand) {
+		return
+	}
+	change := Change{
+		Kind:    Grant,
+		Text:    fmt.Sprintf("create a row-level security policy that lets %s read %s", role, t),
+		without: "row-level security rejects INSERT ... RETURNING for role " + role,
+	}
+	step.addChange(change, "CREATE POLICY "+replication.Quote("select_"+role)+" ON "+t.SQL()+" FOR SELECT TO "+replication.Quote(role)+" USING (true)")
+}
+
 // requireBypass reports the roles that must see every event. BYPASSRLS applies to all tables, so the operator grants it.
 func (p *planner) requireBypass(t *table, tracked bool) {
 	hides := func(role string) error {

@@ -1,0 +1,72 @@
+package setup_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+)
+
+var printedStatement = regexp.MustCompile(`(?m)^\t.*;$`)
+
+// runPrintedSQL executes the statements in a command's output.
+func (r *rig) runPrintedSQL(out string) {
+	r.t.Helper()
+	r.exec(strings.Join(printedStatement.FindAllString(out, -1), "\n"))
+}
+
+func TestSetupFailsUntilTheRowsOfAnAddedTableCanBeSent(t *testing.T) {
+	t.Parallel()
+	const publish = `; ALTER PUBLICATION outbox_relay ADD TABLE added`
+	for name, damage := range map[string]string{
+		"hidden progress":          `ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY`,
+		"its position":             `ALTER TABLE added ALTER position SET CACHE 20 RESTART 100` + publish,
+		"another table's position": `ALTER TABLE outbox ALTER position SET CACHE 20`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, newest(t), "", "table.include.list=public.outbox,public.add.*")
+			d.setUp("", 0)
+			d.startUntilStreaming().Stop(t)
+			d.asAdmin(`CREATE TABLE added (LIKE outbox INCLUDING ALL); ` + damage)
+			d.write("added", 1, 2)
+			const blocked = "the existing rows of a new outbox cannot be sent"
+			d.setUp("", 2, blocked)
+			d.runPrintedSQL(d.setUp("", 2, blocked)) // a retry alone must not succeed
+			if out := d.setUp("", 0); strings.Contains(out, "duplicates") {
+				t.Errorf("the table replaces none:\n%s", out)
+			}
+			d.write("added", 3, 4)
+			d.start(d.command)
+			d.awaitEvents(1, 4)
+		})
+	}
+}
+
+func TestWarningsAboutAReplacementTableWithRows(t *testing.T) {
+	t.Parallel()
+	const hazard = "copied from an earlier outbox become duplicates"
+	for _, mode := range []string{"replication", "polling"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, newest(t), "", "mode="+mode)
+			d.setUp("", 0)
+			running := d.start(d.command)
+			d.write("outbox", 1, 3)
+			d.await("the rows are delivered", `SELECT FROM outbox_relay WHERE done = 3 AND mode = '`+mode+`'
+				AND (mode = 'polling' OR checkpoint_at IS NOT NULL)`)
+			d.asAdmin(`ALTER TABLE outbox RENAME TO previous; CREATE TABLE outbox (LIKE previous INCLUDING ALL);
+				INSERT INTO outbox OVERRIDING SYSTEM VALUE SELECT * FROM previous; DROP TABLE previous`)
+			wait.Until(t, timeout, "the relay asks for the setup, with the warning", func(context.Context) error {
+				if log := running.Stderr(); !strings.Contains(log, hazard) {
+					return fmt.Errorf("its log is %s", log)
+				}
+				return nil
+			})
+			d.setUp("", 0, "public.outbox already has 3 rows", hazard)
+		})
+	}
+}
