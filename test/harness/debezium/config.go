@@ -28,6 +28,9 @@ type Config struct {
 
 	// JVMFlags are put after the default ones.
 	JVMFlags []string
+
+	// Old runs OldVersion instead of Version.
+	Old bool
 }
 
 // Brief are the JVMFlags of a worker that works for a minute or two: less is compiled than for one that is measured.

@@ -39,7 +39,11 @@ func Start(ctx context.Context, config Config) (*Worker, error) {
 	if err != nil {
 		return nil, kafkaserver.ErrNoJava
 	}
-	jars, err := Fetch(ctx)
+	fetchJars := Fetch
+	if config.Old {
+		fetchJars = FetchOld
+	}
+	jars, err := fetchJars(ctx)
 	if err != nil {
 		return nil, err
 	}
