@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -39,13 +41,19 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 		return errors.New("the message content is not UTF-8")
 	}
 	s, v, why := r.settings.message.Expand(content)
+	if why != "" && expandrules.Of(&r.settings.Options).Embed {
+		if around, fields, ok := r.settings.expandAroundPayload(content); ok {
+			s, v, why = around, fields, ""
+		}
+	}
 	switch why {
 	case schema.TooLarge:
-		return errors.New(expansionTooLarge)
+		return errors.New(expansionTooLarge())
 	case schema.NotObject:
 		return errors.New("the message content is not a JSON object")
 	case schema.NotUniform:
-		return errors.New("the message content has no Kafka Connect schema: it has a top-level or mixed-type array, an integer beyond 64 bits, or an empty field name")
+		return errors.New("the message content has no Kafka Connect schema: it has a top-level or mixed-type array, an integer beyond 64 bits, or an empty field name; " +
+			"if that is in the payload, the json converter without schemas can send it with " + repair.Setting("expand.json.failure", "embed"))
 	case schema.NotJSON:
 		return errors.New("the message content is invalid JSON")
 	}

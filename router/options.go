@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -62,7 +63,11 @@ type Options struct {
 	// MaxRecordBytes stops the expansion of JSON that is far too large for a record of this
 	// size. 0 means no limit.
 	MaxRecordBytes int
+
+	expansionRules
 }
+
+type expansionRules = expandrules.Holder
 
 // ContextHeader is a header of the same text on every record.
 type ContextHeader struct{ Key, Value string }
@@ -125,6 +130,7 @@ type settings struct {
 // compile checks the options and prepares what can be prepared.
 func compile(o Options) (*settings, error) {
 	s := &settings{Options: o, message: schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}}
+	*expandrules.Of(&s.message) = *expandrules.Of(&o)
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},
@@ -150,7 +156,7 @@ func compile(o Options) (*settings, error) {
 	s.expander, err = o.expander()
 	_, errColumns := choose("column.name.adjustment.mode", o.ColumnNameAdjustment)
 	_, errSchemas := choose("schema.name.adjustment.mode", o.SchemaNameAdjustment)
-	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.Types.Validate())
+	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.checkEmbed(), o.Types.Validate())
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -186,13 +192,15 @@ func (o *Options) expander() (*schema.Expander, error) {
 	if err := errors.Join(errNull, errEmpty, errNames); err != nil || !o.ExpandJSONPayload {
 		return nil, err
 	}
-	return &schema.Expander{
+	x := &schema.Expander{
 		PayloadColumnName: o.EventPayload,
 		NullAsBytes:       null == "optional_bytes",
 		EmptyAsStrings:    empty == "optional_string",
 		AdjustFieldName:   fieldNamers[names],
 		MaxRecordBytes:    o.MaxRecordBytes,
-	}, nil
+	}
+	*expandrules.Of(x) = *expandrules.Of(o)
+	return x, nil
 }
 
 func (o *Options) checkConverters() error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -203,7 +204,7 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 		s, v = w.expand(s, v, rec)
 		if rec.Unexpanded == schema.TooLarge {
 			rec.Unexpanded = ""
-			return &RowError{Column: w.payload.name, Reason: expansionTooLarge}
+			return &RowError{Column: w.payload.name, Reason: expansionTooLarge()}
 		}
 	}
 	if w.tombstone && empty(v) {
@@ -221,11 +222,13 @@ func (w *valueWriter) write(routed []byte, values []schema.Datum, rec *Record) e
 	return nil
 }
 
-var expansionTooLarge = "the expanded JSON is too large for " + repair.Option("max.request.size") +
-	" (each object of an array gets the fields of all the others)"
+func expansionTooLarge() string {
+	return "the expanded JSON is too large for " + repair.Option("max.request.size") +
+		" (each object of an array gets the fields of all the others)"
+}
 
-// expand infers a schema for a JSON payload. If there is none, the text is sent
-// as it is, and the record says so.
+// expand infers a schema for a JSON payload. If there is none, the text is embedded,
+// or else sent as a string, and the record says so.
 func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*schema.Schema, schema.Value) {
 	switch {
 	case v.IsNull():
@@ -235,6 +238,9 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 		return s, v
 	}
 	inferred, expanded, why := w.expander.Expand(v.Bytes)
+	if why != "" && expandrules.Of(w.expander).Embed && embeddable(v.Bytes) {
+		return s, embedded(v.Bytes)
+	}
 	if rec.Unexpanded = why; why != "" {
 		return s, v
 	}

@@ -88,6 +88,42 @@ var better = []exception{
 		},
 		check: wantBindError,
 	},
+	{
+		why: "an expanded payload keeps every value; Debezium drops or rounds some",
+		applies: func(v *vector, s setup, _ string) bool {
+			want := v.lossless()
+			return want != "" && s.name != "binary_b64" && !strings.Contains(*v.Expect.Value["json"], want)
+		},
+		check: func(v *vector, got outcome) error {
+			// TestEveryValueOfThePayloadArrives decodes the other formats.
+			asJSON := v.route(setup{keys: jsonPlain, values: jsonPlain, head: simpleConverter}, new(router.Record))
+			if !strings.Contains(string(asJSON.rec.Value), v.lossless()) {
+				return fmt.Errorf("value %s, want %s", asJSON.rec.Value, v.lossless())
+			}
+			return got.err()
+		},
+	},
+}
+
+// lossless returns the relay's JSON for a payload that Debezium damages, or else "".
+func (v *vector) lossless() string {
+	payload := v.payload().Text
+	if payload == nil || v.Config["table.expand.json.payload"] != "true" {
+		return ""
+	}
+	if v.Config["field.name.adjustment.mode"] == "avro" {
+		return map[string]string{
+			`{"a.b":1,"c$":2,"ok":3,"1x":4}`: `{"a_b":1,"c_":2,"ok":3,"_1x":4}`,
+			`{"order-id":"42","ok":1}`:       `{"order_id":"42","ok":1}`,
+		}[*payload]
+	}
+	return map[string]string{
+		`{"a":1}{"b":2}`:                      `"{\"a\":1}{\"b\":2}"`,
+		`{"a":1E400}`:                         `{"a":1E400}`,
+		`{"a":123456789.123456789012}`:        `{"a":123456789.123456789012}`,
+		`{"a":[{"p":{"x":1}},{"p":{"y":2}}]}`: `{"a":[{"p":{"x":1,"y":null}},{"p":{"x":null,"y":2}}]}`,
+		`{"a":[[{"p":1}],[{"q":2}]]}`:         `{"a":[[{"p":1,"q":null}],[{"p":null,"q":2}]]}`,
+	}[*payload]
 }
 
 // betterFor finds the exception for a vector under some converters, if any.

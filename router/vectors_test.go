@@ -7,12 +7,14 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -30,6 +32,9 @@ type vector struct {
 	HashOrder  bool              `json:"hash_order_dependent"`
 	Columns    []vectorColumn    `json:"columns"`
 	Expect     expectation       `json:"expect"`
+
+	rules       expandrules.Rules
+	withoutAvro bool // no Avro result was recorded
 }
 
 type vectorColumn struct {
@@ -88,6 +93,25 @@ func TestVectors(t *testing.T) {
 	t.Parallel()
 	vectors := readVectors(t, *vectorsFile)
 	avroExpectations(t, vectors)
+	replay(t, vectors)
+}
+
+func TestVectorsOfDebezium38(t *testing.T) {
+	t.Parallel()
+	vectors := readVectors(t, *vectorsFile)
+	avroExpectations(t, vectors)
+	for _, changed := range readVectors(t, "testdata/event-router-3.8.jsonl") {
+		changed.withoutAvro, changed.HashOrder = true, false
+		vectors = append(slices.DeleteFunc(vectors, func(v *vector) bool { return v.N == changed.N }), changed)
+	}
+	for _, v := range vectors {
+		v.rules.Debezium38 = true
+	}
+	replay(t, vectors)
+}
+
+func replay(t *testing.T, vectors []*vector) {
+	t.Helper()
 	used := map[string]int{}
 	var rec router.Record // shared, so that nothing of one row may show in the next
 	for _, v := range vectors {
@@ -95,6 +119,9 @@ func TestVectors(t *testing.T) {
 			continue // deletions and truncations never come to the router
 		}
 		for _, s := range setups {
+			if s.name == "avro" && v.withoutAvro {
+				continue
+			}
 			name := fmt.Sprintf("%d %s %s", v.N, v.Name, s.name)
 			got := v.route(s, &rec)
 			if b := betterFor(v, s); b != nil {
@@ -175,6 +202,7 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 func (v *vector) options() (router.Options, error) {
 	o := router.DefaultOptions()
 	o.TopicPrefix = "srv"
+	*expandrules.Of(&o) = v.rules
 	texts := map[string]*string{
 		"table.field.event.id": &o.EventID, "table.field.event.key": &o.EventKey, "table.field.event.type": &o.EventType,
 		"table.field.event.payload": &o.EventPayload, "table.field.event.timestamp": &o.EventTimestamp,

@@ -67,6 +67,9 @@ type Field struct {
 //	Array, Struct      Items: the elements, or one for each field of the schema
 //	Map                Items: key, value, key, value ...
 //
+// A Float64 whose Float is rounded has the exact JSON number in Bytes. A Struct that no schema
+// describes has its JSON in Bytes instead of Items; only the JSON converter can write it.
+//
 // Bytes may alias the row it was read from.
 type Value struct {
 	Type  Type

@@ -2,6 +2,8 @@ package schema
 
 import (
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 )
 
 // Expander turns a JSON payload into a value with an inferred schema:
@@ -15,13 +17,21 @@ type Expander struct {
 	// MaxRecordBytes stops an expansion that is far too large for a record of this size.
 	// 0 means no limit.
 	MaxRecordBytes int
+
+	expansionRules
 }
+
+type expansionRules = expandrules.Holder
 
 // expansion is the state of one call to Expand.
 type expansion struct {
 	*Expander
 	budget budget
 	quoted []byte // scratch space
+
+	debezium38   bool
+	fieldIndexes map[*Schema]fieldIndex // of the wide structs that widen has searched
+	unplaced     int                    // members that convert has found no field for
 }
 
 // Unexpanded is why a payload is sent as the text it is; a metric's label has the same words.
@@ -32,7 +42,7 @@ const (
 	NotText    Unexpanded = "not_text"    // the payload column is no text
 	NotObject  Unexpanded = "not_object"  // it begins with neither { nor [
 	NotJSON    Unexpanded = "not_json"    // it is malformed, or more than the limits allow
-	NotUniform Unexpanded = "not_uniform" // Kafka Connect has no schema for it: mixed arrays, integers beyond 64 bits, an array at the top
+	NotUniform Unexpanded = "not_uniform" // Kafka Connect has no schema for it: mixed arrays, integers beyond 64 bits, an array at the top, colliding names
 	TooLarge   Unexpanded = "too_large"   // it exceeds Expander.MaxRecordBytes; the router rejects such an event
 )
 
@@ -42,7 +52,7 @@ func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}
-	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes)}
+	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: expandrules.Of(x).Debezium38}
 	s, v, why := e.run(text)
 	if e.budget.exceeded() {
 		return nil, Value{}, TooLarge
@@ -50,16 +60,97 @@ func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
 	return s, v, why
 }
 
+// run returns a value only if it holds every member of the payload.
+//
+// Before 3.8, Debezium merges only the top level of an array's objects. Consumers depend on those schemas, so they are
+// kept wherever they suffice. Otherwise they gain the missing fields, and nothing else changes.
 func (x *expansion) run(text []byte) (*Schema, Value, Unexpanded) {
-	v, ok := parseJSON(text, &x.budget)
-	if !ok {
-		return nil, Value{}, NotJSON
+	v, why := x.parse(text)
+	if why != "" {
+		return nil, Value{}, why
 	}
-	s, ok := x.infer(x.PayloadColumnName, &v)
-	if !ok || s == nil || s.Type != TypeStruct || !x.convert(&v, s) { // nil: an empty array
+	var s *Schema
+	var ok bool
+	if !x.debezium38 {
+		s, ok = x.infer(x.PayloadColumnName, &v)
+		if !ok || !x.convert(&v, s) {
+			return nil, Value{}, NotUniform
+		}
+		if x.unplaced == 0 {
+			return s, v, ""
+		}
+		x.budget, x.unplaced = newBudget(x.MaxRecordBytes), 0
+		v, _ = x.parse(text) // convert has consumed the first result
+	}
+	s, ok = x.widen(s, x.PayloadColumnName, &v)
+	if !ok || !x.convert(&v, s) || x.unplaced != 0 {
 		return nil, Value{}, NotUniform
 	}
 	return s, v, ""
+}
+
+// parse reads a JSON object, and gives its members the names of their fields.
+func (x *expansion) parse(text []byte) (Value, Unexpanded) {
+	v, ok := parseJSON(text, &x.budget)
+	switch {
+	case !ok:
+		return Value{}, NotJSON
+	case v.Type != TypeMap, x.AdjustFieldName != nil && !x.rename(&v):
+		return Value{}, NotUniform
+	}
+	return v, ""
+}
+
+// rename adjusts the names of members at every depth. It fails if two members of one object get the same name.
+func (x *expansion) rename(v *Value) bool {
+	for i := range v.Items {
+		if !x.rename(&v.Items[i]) {
+			return false
+		}
+	}
+	if v.Type != TypeMap {
+		return true
+	}
+	renamed := v.Items[:0]
+	var members memberIndex
+	for i := 0; i < len(v.Items); i += 2 {
+		key, value := v.Items[i], v.Items[i+1]
+		if value.IsNull() && x.omits(&value) { // it needs no field, so it collides with none
+			continue
+		}
+		name := x.AdjustFieldName(string(key.Bytes))
+		if members.find(renamed, name) != nil {
+			return false
+		}
+		if name != string(key.Bytes) {
+			key.Bytes = []byte(name)
+		}
+		renamed = append(renamed, key, value)
+	}
+	v.Items = renamed
+	return true
+}
+
+// omits reports whether the options leave a value out of the schema.
+func (x *expansion) omits(v *Value) bool {
+	return (v.IsNull() && !x.NullAsBytes) || (v.Type == TypeArray && len(v.Items) == 0 && !x.EmptyAsStrings)
+}
+
+// needsField reports whether a member would be lost without a field. An absent field reads as null.
+func (x *expansion) needsField(v *Value) bool { return !v.IsNull() && !x.omits(v) }
+
+// memberPath builds a member's path only if a struct may be named after it.
+func (x *expansion) memberPath(path, name string, v *Value) (_ string, ok bool) {
+	if v.Type != TypeMap && v.Type != TypeArray {
+		return "", true
+	}
+	if !x.budget.spendName(len(path) + len(name)) {
+		return "", false
+	}
+	if strings.TrimSpace(path) != "" {
+		name = path + "." + name
+	}
+	return name, true
 }
 
 // optional are the schemas of JSON's scalars, by their types. The text has no Decimal:
@@ -69,123 +160,6 @@ var optional = [...]*Schema{
 	TypeInt32: {Type: TypeInt32, Optional: true}, TypeInt64: {Type: TypeInt64, Optional: true},
 	TypeFloat64: {Type: TypeFloat64, Optional: true}, TypeBytes: {Type: TypeBytes, Optional: true},
 	TypeDecimal: {Type: TypeFloat64, Optional: true},
-}
-
-// infer returns the schema of a value, nil for one that is left out. path names
-// the structs on the way. ok is false if there is no schema.
-func (x *expansion) infer(path string, v *Value) (s *Schema, ok bool) {
-	switch v.Type {
-	case TypeNull:
-		if x.NullAsBytes {
-			return optional[TypeBytes], true
-		}
-		return nil, true
-	case TypeArray:
-		return x.inferArray(path, v.Items)
-	case TypeMap:
-		return x.inferObject(path, v.Items)
-	}
-	return optional[v.Type], true
-}
-
-func (x *expansion) inferObject(path string, members []Value) (*Schema, bool) {
-	s := &Schema{Type: TypeStruct, Optional: true, Name: path}
-	var fields fieldIndex
-	for i := 0; i < len(members); i += 2 {
-		name := string(members[i].Bytes)
-		if x.AdjustFieldName != nil {
-			name = x.AdjustFieldName(name)
-		}
-		f, ok := x.inferMember(path, name, &members[i+1])
-		switch {
-		case ok && (f == nil || x.AdjustFieldName != nil && fields.find(s.Fields, name) != nil): // only adjusted names can collide
-			continue
-		case !ok || name == "": // Connect has no fields without a name
-			return nil, false
-		}
-		s.Fields = append(s.Fields, Field{Name: name, Schema: f})
-	}
-	return s, true
-}
-
-// inferMember builds a member's path only if a struct may be named after it.
-func (x *expansion) inferMember(path, name string, v *Value) (*Schema, bool) {
-	if v.Type != TypeMap && v.Type != TypeArray {
-		return x.infer("", v)
-	}
-	if !x.budget.spendName(len(path) + len(name)) {
-		return nil, false
-	}
-	if strings.TrimSpace(path) != "" {
-		name = path + "." + name
-	}
-	return x.infer(name, v)
-}
-
-// inferArray looks at the first element that is not null, after checking that all
-// others are of its type.
-func (x *expansion) inferArray(path string, items []Value) (_ *Schema, ok bool) {
-	s := &Schema{Type: TypeArray, Optional: true}
-	if len(items) == 0 {
-		if !x.EmptyAsStrings {
-			return nil, true
-		}
-		s.Items = optional[TypeString]
-		return s, true
-	}
-	first := &Value{}
-	for i := range items {
-		switch {
-		case first.IsNull():
-			first = &items[i]
-		case !items[i].IsNull() && items[i].Type != first.Type:
-			return nil, false
-		}
-	}
-	if first.Type == TypeMap {
-		s.Items, ok = x.inferObjects(path, items)
-	} else {
-		s.Items, ok = x.infer("", first)
-	}
-	return s, ok && s.Items != nil
-}
-
-// inferObjects merges the schemas of objects, some of which may be null.
-func (x *expansion) inferObjects(path string, items []Value) (*Schema, bool) {
-	var merged *Schema
-	var fields fieldIndex
-	for i := range items {
-		if items[i].IsNull() {
-			continue
-		}
-		s, ok := x.infer(path, &items[i])
-		if !ok {
-			return nil, false
-		}
-		switch {
-		case merged == nil:
-			merged = s
-		case !merged.Equal(s):
-			merge(merged, s, &fields)
-		}
-	}
-	return merged, true
-}
-
-// merge adds right's fields to left's. Of a field that both have left's stays,
-// unless it is bytes, which null was taken for. Debezium merges in the order of
-// a hash set; here it is the order of the elements. Like there, the result is no
-// longer optional.
-func merge(left, right *Schema, fields *fieldIndex) {
-	left.Optional = false
-	for _, f := range right.Fields {
-		switch old := fields.find(left.Fields, f.Name); {
-		case old == nil:
-			left.Fields = append(left.Fields, f)
-		case old.Schema.Type == TypeBytes && f.Schema.Type != TypeBytes:
-			*old = f
-		}
-	}
 }
 
 // Equal reports whether two schemas are the same in every respect but their
@@ -206,7 +180,7 @@ func (s *Schema) Equal(o *Schema) bool {
 }
 
 // convert gives a value the form of a schema that was inferred from it, or from its
-// siblings in an array: then it may not fit.
+// siblings in an array: then it may not fit. The result is complete only if x.unplaced stays 0.
 func (x *expansion) convert(v *Value, s *Schema) bool {
 	switch {
 	case v.IsNull() && s.Optional:
@@ -228,6 +202,11 @@ func (x *expansion) convertObject(v *Value, s *Schema) bool {
 	if !x.budget.spendValues(len(s.Fields)) {
 		return false
 	}
+	for i := 1; i < len(v.Items); i += 2 {
+		if x.needsField(&v.Items[i]) {
+			x.unplaced++
+		}
+	}
 	fields := make([]Value, len(s.Fields))
 	var members memberIndex
 	for i, f := range s.Fields {
@@ -240,6 +219,9 @@ func (x *expansion) convertObject(v *Value, s *Schema) bool {
 			if !x.budget.spendName(len(x.quoted)) {
 				return false
 			}
+		}
+		if x.needsField(&fields[i]) {
+			x.unplaced--
 		}
 		if !x.convert(&fields[i], f.Schema) {
 			return false

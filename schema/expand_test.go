@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -84,18 +85,24 @@ func TestExpansionLimits(t *testing.T) {
 		payload string
 		want    schema.Unexpanded
 	}{
-		"wide object":             {`{` + numbered(`"k%d":1`, 8000) + `}`, ""},
-		"uniform array":           {`{"a":[` + numbered(`{"k":%d}`, 8000) + `]}`, ""},
-		"long path to scalars":    {`{` + longKey + `:{` + numbered(`"k%d":1`, 3000) + `}}`, ""},
-		"long path to objects":    {`{` + longKey + `:{` + numbered(`"k%d":{}`, 3000) + `}}`, schema.TooLarge},
-		"objects with other keys": {`{"a":[` + numbered(`{"k%d":1}`, 3000) + `]}`, schema.TooLarge},
-		"long key in one sibling": {`{"a":[{` + longKey + `:1},` + numbered(`{"k":%d}`, 3000) + `]}`, schema.TooLarge},
-		"long array":              {`{"a":[` + numbered(`%d`, 110_000) + `]}`, schema.TooLarge},
-		"deep nesting":            {strings.Repeat(`{"a":`, 1001) + "1" + strings.Repeat("}", 1001), schema.NotJSON},
+		"wide object":                    {`{` + numbered(`"k%d":1`, 8000) + `}`, ""},
+		"uniform array":                  {`{"a":[` + numbered(`{"k":%d}`, 8000) + `]}`, ""},
+		"long path to scalars":           {`{` + longKey + `:{` + numbered(`"k%d":1`, 3000) + `}}`, ""},
+		"long path to objects":           {`{` + longKey + `:{` + numbered(`"k%d":{}`, 3000) + `}}`, schema.TooLarge},
+		"objects with other keys":        {`{"a":[` + numbered(`{"k%d":1}`, 3000) + `]}`, schema.TooLarge},
+		"nested objects with other keys": {`{"a":[` + numbered(`{"p":{"k%d":1}}`, 3000) + `]}`, schema.TooLarge},
+		"inner arrays with other keys":   {`{"a":[` + numbered(`[{"k%d":1}]`, 3000) + `]}`, schema.TooLarge},
+		"long key in one sibling":        {`{"a":[{` + longKey + `:1},` + numbered(`{"k":%d}`, 3000) + `]}`, schema.TooLarge},
+		"long array":                     {`{"a":[` + numbered(`%d`, 110_000) + `]}`, schema.TooLarge},
+		"deep nesting":                   {strings.Repeat(`{"a":`, 1001) + "1" + strings.Repeat("}", 1001), schema.NotJSON},
 	} {
-		out, why := expandToJSON(t, schema.Expander{MaxRecordBytes: 100_000}, []byte(test.payload))
-		if why != test.want || why == "" && string(out) != test.payload {
-			t.Errorf("%s: got %d bytes and %q, want %q", name, len(out), why, test.want)
+		for _, rules := range []expandrules.Rules{{}, {Debezium38: true}} {
+			x := schema.Expander{MaxRecordBytes: 100_000}
+			*expandrules.Of(&x) = rules
+			out, why := expandToJSON(t, x, []byte(test.payload))
+			if why != test.want || why == "" && string(out) != test.payload {
+				t.Errorf("%s, %+v: got %d bytes and %q, want %q", name, rules, len(out), why, test.want)
+			}
 		}
 	}
 }

@@ -22,6 +22,9 @@ func (f jsonFormat) appendValue(dst []byte, s *Schema, v Value) ([]byte, error) 
 	case TypeMap:
 		return f.appendMap(dst, s, v)
 	case TypeStruct:
+		if v.Bytes != nil {
+			return append(dst, v.Bytes...), nil
+		}
 		return f.appendStruct(dst, s, v)
 	case TypeString:
 		return f.appendText(dst, v.Bytes), nil
@@ -36,7 +39,7 @@ func (f jsonFormat) appendValue(dst []byte, s *Schema, v Value) ([]byte, error) 
 	case f.simple:
 	case v.IsNull() && s != nil && !s.Optional:
 		return dst, errors.New("a required value is null")
-	case math.IsNaN(v.Float) || math.IsInf(v.Float, 0): // JSON has no number for it
+	case math.IsNaN(v.Float) || (math.IsInf(v.Float, 0) && v.Bytes == nil): // JSON has no number for it
 		return append(AppendScalar(append(dst, '"'), v), '"'), nil
 	}
 	return AppendScalar(dst, v), nil

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -15,13 +16,13 @@ const (
 )
 
 // parseJSON reads JSON as strictly as Jackson does by default. Text behind the first
-// value is ignored, which is Jackson's default, too. Objects become maps, and an
-// integer beyond 64 bits is a Decimal without its digits.
+// value is ignored, which is Jackson's default, too, unless it may hold further values.
+// Objects become maps, and an integer beyond 64 bits is a Decimal without its digits.
 func parseJSON(text []byte, b *budget) (v Value, ok bool) {
 	r := jsonReader{scanner{text, true}, *b}
 	v = r.value(0)
 	*b = r.budget
-	return v, r.ok
+	return v, r.ok && !bytes.ContainsAny(r.text, `{["0123456789`)
 }
 
 type jsonReader struct {
@@ -127,8 +128,7 @@ func (r *jsonReader) number() Value {
 	if !strings.ContainsAny(string(text), ".eE") {
 		return Value{Type: TypeDecimal}
 	}
-	f, _ := strconv.ParseFloat(string(text), 64) // infinite if it is too large
-	return Value{Type: TypeFloat64, Float: f}
+	return floatValue(text)
 }
 
 // string reads on behind the first quote. Without escapes the result aliases the text.

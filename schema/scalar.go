@@ -147,6 +147,9 @@ func AppendScalar(dst []byte, v Value) []byte {
 	case TypeFloat32:
 		return appendJavaFloat(dst, v.Float, 32)
 	case TypeFloat64:
+		if v.Bytes != nil {
+			return append(dst, v.Bytes...)
+		}
 		return appendJavaFloat(dst, v.Float, 64)
 	case TypeString:
 		return append(dst, v.Bytes...)

@@ -49,7 +49,8 @@ func (s *Settings) declareErrors(g *options.Group) {
 	g.Bool(&d.LogEach, "errors.log.enable", false, "log every dead letter, instead of a summary")
 	g.Bool(&d.LogRecord, "errors.log.include.messages", false, "also log the key and headers of each dead letter")
 	s.declareRetryLimits(g)
-	options.Parsed(g, &e.FailUnexpanded, "expand.json.failure", "pass", "how to handle a payload that cannot be expanded: pass sends it as a string, like Debezium; fail treats the event as undeliverable", is("fail"), options.OneOf("pass", "fail"))
+	g.String(&s.expandFailure, "expand.json.failure", "pass", "how to handle a payload that cannot be expanded: pass sends it as a string, like Debezium; fail treats the event as undeliverable; "+
+		"embed sends valid JSON as it is, and requires the json converter without schemas", options.OneOf("pass", "fail", "embed"))
 	options.Parsed(g, &e.Skip.Place, "skip.lsn", "", "skip the event at this `LSN` and index, such as 16/B374D848#2; copy it from the error that stopped the relay", pipeline.ParsePlace)
 	g.String(&e.Skip.ID, "skip.id", "", "skip the events with these `ids`: one id, "+
 		`a JSON list such as ["a","b"], or, if the id column is a uuid or an integer, a comma-separated list. If skip.lsn is also set, both must match`)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
@@ -51,8 +52,9 @@ func (s *Settings) declareExpansion(g *options.Group) {
 // declareConnector adds the options of what the connector sends besides the row.
 func (s *Settings) declareConnector(g *options.Group) {
 	g.Bool(&s.headers, "extended.headers.enabled", false, "send the __debezium.context.* headers, as Debezium does by default; requires topic.prefix")
-	g.String(&s.compatibility, "debezium.compatibility", "3.6", "Debezium version to match: 3.1 sends no context headers, 3.3 lacks runId, and with debezium.server only 3.7 keeps explicit partitions",
-		options.OneOf("3.1", "3.3", "3.6", "3.7"))
+	g.String(&s.compatibility, "debezium.compatibility", "3.6", "Debezium version to match: 3.1 (also for older ones) sends no context headers, 3.3 lacks runId, "+
+		"3.7 and later keep explicit partitions with debezium.server, and 3.8 infers other schemas for arrays in expanded payloads",
+		options.OneOf("3.1", "3.3", "3.6", "3.7", "3.8"))
 	options.Parsed(g, &s.Relay.Unavailable, "unavailable.value.placeholder", "__debezium_unavailable_value", "`text` (or hex:…) sent for a TOASTed value that a primary key UPDATE omits from the WAL", parsePlaceholder)
 }
 
@@ -142,7 +144,7 @@ func (s *Settings) checkHeaders() error {
 		return errors.New("topic.prefix: required by extended.headers.enabled, which sends it as the connector's logical name")
 	}
 	headers := [][2]string{{"connectorLogicalName", name}, {"taskId", "0"}, {"connectorName", "postgresql"}, {"runId", outbox.NewID()}}
-	countByVersion := map[string]int{"3.1": 0, "3.3": 3, "3.6": len(headers), "3.7": len(headers)}
+	countByVersion := map[string]int{"3.1": 0, "3.3": 3, "3.6": len(headers), "3.7": len(headers), "3.8": len(headers)}
 	for _, header := range headers[:countByVersion[s.compatibility]] {
 		s.Router.Context = append(s.Router.Context, router.ContextHeader{Key: "__debezium.context." + header[0], Value: header[1]})
 	}
@@ -154,6 +156,8 @@ func (s *Settings) checkHeaders() error {
 func (s *Settings) checkRouter() error {
 	o := &s.Router
 	o.KeyConverter, o.ValueConverter, o.HeaderConverter = s.converters[0].schema(), s.converters[1].schema(), s.converters[2].schema()
+	*expandrules.Of(o) = expandrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
+	s.Relay.Errors.FailUnexpanded = s.expandFailure == "fail"
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -192,8 +196,8 @@ var partitionPlacement = regexp.MustCompile(`(?i)(^|,)[^:,]*:\s*partition\b`)
 func (s *Settings) transforms() (*router.Transforms, error) {
 	var server string
 	switch {
-	case s.imported.server && s.compatibility == "3.7":
-		server = router.FormatTransforms(map[string]string{"type": "DebeziumServer", "version": s.compatibility})
+	case s.imported.server && (s.compatibility == "3.7" || s.compatibility == "3.8"):
+		server = router.FormatTransforms(map[string]string{"type": "DebeziumServer", "version": "3.7"})
 	case s.imported.server:
 		server = router.ServerTransforms
 	}

@@ -19,6 +19,7 @@ func TestDebeziumServerKeepsPartitionsSince37(t *testing.T) {
 		{"-table.fields.additional.placement=type:header,p:partition", router.ByKey, true},
 		{"-table.fields.additional.placement=p:partition -debezium.compatibility=3.6", router.ByKey, false},
 		{"-table.fields.additional.placement=p:partition -debezium.compatibility=3.7", 2, false},
+		{"-table.fields.additional.placement=p:partition -debezium.compatibility=3.8", 2, false},
 		{"-table.fields.additional.placement=p:header:partition", router.ByKey, false},
 	} {
 		s := parsed(t, strings.Fields("-debezium.server "+test.args)...)

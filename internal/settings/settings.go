@@ -41,6 +41,7 @@ type Settings struct {
 	MaxTopics  int          // metrics.max-topics
 
 	compatibility string // debezium.compatibility
+	expandFailure string // expand.json.failure
 
 	routingOnly bool // nothing connects, so certificates and keys need not exist
 

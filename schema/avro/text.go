@@ -98,6 +98,9 @@ func (t *text) record(s *schema.Schema, full, space string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
+	if err := t.checkDistinct(s.Fields); err != nil {
+		return err
+	}
 	if t.records == nil {
 		t.records = map[string]*schema.Schema{}
 	}
@@ -116,6 +119,22 @@ func (t *text) record(s *schema.Schema, full, space string) error {
 		}
 	}
 	t.dst = append(t.dst, ']')
+	return nil
+}
+
+// checkDistinct rejects fields that scrubbing gives one name. A reader would see only one of their values.
+func (t *text) checkDistinct(fields []schema.Field) error {
+	if !t.ScrubInvalidNames {
+		return nil
+	}
+	originals := make(map[string]string, len(fields))
+	for _, f := range fields {
+		name := scrub(f.Name)
+		if other, taken := originals[name]; taken {
+			return fmt.Errorf("scrub.invalid.names gives the fields %q and %q the same name", other, f.Name)
+		}
+		originals[name] = f.Name
+	}
 	return nil
 }
 
