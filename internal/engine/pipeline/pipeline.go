@@ -92,6 +92,8 @@ type Pipeline struct {
 	skipper        *skipper // nil if no event is to be skipped
 	aggregateTypes map[string]string
 	lastType       string // saves the map lookup within a run of one type
+
+	loggedUnexpanded []schema.Unexpanded // the reasons that have been logged
 }
 
 // New returns a Pipeline. Only one of its handlers may run at a time.

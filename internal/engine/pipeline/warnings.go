@@ -19,6 +19,9 @@ type warnings struct {
 const backdatedAge = 24 * time.Hour
 
 func (h *Handler) warnAboutRecord() {
+	if h.record.Unexpanded != "" {
+		h.warnAboutUnexpanded(h.record.Unexpanded)
+	}
 	if h.record.HeadersProblem != 0 {
 		h.warnAboutHeaders(h.record.HeadersProblem)
 	}
