@@ -9,6 +9,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // checkClass refuses connectors for other databases. What else is wrong is found all the same.
@@ -21,6 +22,7 @@ func (im *importer) checkClass() {
 	switch strings.TrimSpace(class) {
 	case "io.debezium.connector.postgresql.PostgresConnector", "PostgresConnector", "Postgres":
 	case "PostgresCdcSource", "PostgresCdcSourceV2":
+		im.cloud = true
 		im.notice(s.src, "Confluent Cloud's managed Debezium connector; its Cloud-specific options are not imported")
 	default:
 		if _, quoted := textfile.Unquote(class); quoted {
@@ -77,9 +79,9 @@ func (im *importer) setDefaults() {
 		}
 	}
 	im.setDefault("publication.publish.updates", "true", "Debezium")
-	if !im.connector.has("plugin.name") && !im.given("slot.name") {
+	if !im.connector.has("plugin.name") && !im.given("slot.name") && !im.cloud { // Confluent Cloud defaults to pgoutput
 		im.notice(options.Source{}, "plugin.name is not set and defaults to decoderbufs, but the relay can only take over a pgoutput slot. "+
-			"If startup reports this, let Debezium drain the slot, then set %s to a new name", repair.Option("slot.name"))
+			"If startup reports this, set %s to a new name. %s", repair.Option("slot.name"), dbstate.OtherPluginAdvice)
 	}
 	if !im.connector.has("connector.class") {
 		im.notice(options.Source{}, "connector.class is not set; assuming the PostgreSQL connector")
@@ -90,8 +92,8 @@ func (im *importer) setDefaults() {
 func (im *importer) readPlugin(_ *Option, s setting) {
 	plugin, ok := im.logic(s)
 	if plugin = strings.ToLower(strings.TrimSpace(plugin)); ok && plugin != "pgoutput" {
-		im.refuse(s.src, []string{"slot.name"}, "the slot uses the plugin %q, but the relay only supports pgoutput. "+
-			"Let Debezium drain the slot, then use a new one", plugin)
+		im.refuse(s.src, []string{"slot.name"}, "the slot uses the plugin %q, but the relay only supports pgoutput, so it needs a new slot. %s",
+			plugin, dbstate.OtherPluginAdvice)
 	}
 }
 

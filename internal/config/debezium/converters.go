@@ -43,9 +43,12 @@ var foreignClasses = []struct{ part, reason string }{
 	{"io.debezium.converters.ByteArrayConverter", "it passes bytea columns to its delegate; for bytea, use BinaryDataConverter (binary) or Kafka's own ByteArrayConverter (bytearray)"},
 	{"Serializer", "this is a producer serializer, not a converter; Connect would not start with it"},
 	{"apicurio", "Apicurio's wire format is not supported; with its registry, use " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v6"},
-	{"Protobuf", "Protobuf is not supported; " + instead}, {"JsonSchema", "JSON Schema is not supported; " + instead},
+	{"Protobuf", noProtobuf}, {"JsonSchema", "JSON Schema is not supported; " + instead},
 	{"schemaregistry", "this registry is not supported; " + instead}, {"Avro", "unsupported converter class; " + instead},
 }
+
+const noProtobuf = "the relay does not convert rows to Protobuf; serialize the message in the application and send it with the bytearray converter, " +
+	"see docs/avro.md#protobuf-with-a-schema-registry"
 
 const instead = "for a schema registry, use " + avroConverter + " with a Confluent-compatible registry"
 
@@ -89,7 +92,11 @@ func converterOf(class string) (short, reason string) {
 func (im *importer) readConverters() {
 	var missing []string
 	for _, side := range sides {
-		if !im.readConverter(side) {
+		switch {
+		case im.readConverter(side):
+		case im.cloud:
+			im.refuseCloudFormat(side + ".converter")
+		default:
 			missing = append(missing, side+".converter")
 		}
 	}

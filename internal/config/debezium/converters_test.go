@@ -36,7 +36,7 @@ func TestConverters(t *testing.T) {
 			[]string{v, "avro", v + ".schema.registry.url", "http://r", v + ".value.subject.name.strategy", "RecordNameStrategy", v + ".key.subject.name.strategy", "(unset)"}},
 		{"Avro with ids in headers", []string{v, "io.confluent.connect.avro.AvroConverter", v + ".value.schema.id.serializer", "io.confluent.kafka.serializers.schema.id.HeaderSchemaIdSerializer"}, []string{"!not in a header"}},
 		{"text with a registry", []string{v, "StringConverter", v + ".schema.registry.url", "http://r"}, []string{v, "string", v + ".schema.registry.url", "(unset)"}},
-		{"Protobuf", []string{"key.converter", "io.confluent.connect.protobuf.ProtobufConverter"}, []string{"!Protobuf is not supported; for a schema registry"}},
+		{"Protobuf", []string{"key.converter", "io.confluent.connect.protobuf.ProtobufConverter"}, []string{"!docs/avro.md#protobuf-with-a-schema-registry"}},
 		{"JSON Schema", []string{"key.converter", "io.confluent.connect.json.JsonSchemaConverter"}, []string{"!JSON Schema is not supported; for a schema registry"}},
 		{"Apicurio", []string{v, "io.apicurio.registry.utils.converter.AvroConverter"}, []string{"!/apis/ccompat/v6"}},
 		{"CloudEvents", []string{v, "io.debezium.converters.CloudEventsConverter"}, []string{"!CloudEvents"}},

@@ -78,6 +78,7 @@ type importer struct {
 	names     placeholders
 
 	server       bool   // the configuration is Debezium Server's
+	cloud        bool   // Confluent Cloud's managed connector
 	chain        []link // the transforms
 	predicates   []string
 	router       link // the Event Router among them

@@ -72,7 +72,7 @@ func databaseOptions() []Option {
 		{Name: "database.connection.factory.class", Flag: "database.auth", Reason: "PostgresAwsIamConnectionFactory only", read: (*importer).readConnectionFactory},
 		told("database.iam*", "the relay signs its tokens for database.hostname and database.port, in the region of that name or else AWS_REGION"),
 		refused("database.sslfactory", "Java classes are not supported; use database.sslmode and database.sslrootcert", postgres.HarmlessSSLFactories...),
-		{Name: "plugin.name", Flag: noFlag, Default: "decoderbufs", Reason: "pgoutput only", read: (*importer).readPlugin},
+		{Name: "plugin.name", Flag: noFlag, Default: "decoderbufs", Reason: "only a pgoutput slot can be taken over; others need [a new slot](migrating-from-debezium.md#a-connector-that-uses-decoderbufs)", read: (*importer).readPlugin},
 		{Name: "slot.name", Default: "debezium"},
 		told("slot.drop.on.stop", "the relay keeps its slot unless "+repair.Option("slot.drop.on.stop")+" is set as a relay option. "+
 			"Debezium drops it, so set this to false in the connector before you migrate", "false"),
@@ -184,12 +184,14 @@ func connectOptions() []Option {
 		told("topic.creation.default.*", topics),
 		told("topic.creation.enable", "a worker option, which Connect ignores in a connector"),
 		{Name: "exactly.once.support", Flag: noFlag, Reason: "required sets `-transactional.id`"},
+		{Name: "output.key.format", Flag: noFlag, Reason: "of Confluent Cloud; set `-key.converter` to match"},
+		{Name: "output.data.format", Flag: noFlag, Reason: "of Confluent Cloud; set `-value.converter` to match"},
 		{Name: "producer.override.*", Flag: noFlag, Reason: "see the producer options"},
 	}, unneeded("name", "connector.plugin.version", "tasks.max.enforce", "config.action.reload", "errors.deadletterqueue.*",
 		"topic.creation.default.include", "topic.creation.default.exclude", "topic.creation.*", "transaction.boundary*",
 		"consumer.override.*", "admin.override.*", "internal.key.converter*", "internal.value.converter*",
 		"offsets.storage.topic", "offset.storage*", "offset.flush.*", "offset.commit.policy",
-		"kafka.*", "output.data.format", "output.key.format")) // of Confluent Cloud
+		"kafka.*")) // of Confluent Cloud
 }
 
 func routerOptions() []Option {

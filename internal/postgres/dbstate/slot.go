@@ -64,6 +64,11 @@ func (s *Slot) Lost() (reason string, lost bool) {
 // PostgreSQL stores any position that a client confirms.
 func (s *Slot) Ahead(end pglogrepl.LSN) bool { return pglogrepl.LSN(s.ConfirmedFlushLSN) > end }
 
+// OtherPluginAdvice is for a connector whose slot the relay cannot take over. A new slot has only the events that are
+// committed after its creation, so the two must overlap.
+const OtherPluginAdvice = "To replace a Debezium connector, start the relay on the new slot while the connector still runs, " +
+	"or the events in between are lost; see docs/migrating-from-debezium.md#a-connector-that-uses-decoderbufs"
+
 // Mismatch returns why no relay of this database can have read from the slot, with a reason for metrics, or nil.
 func (s *Slot) Mismatch(name, database string) (reason string, err error) {
 	another := "; choose another with " + repair.Option("slot.name")
@@ -74,7 +79,7 @@ func (s *Slot) Mismatch(name, database string) (reason string, err error) {
 		return "slot_database", fmt.Errorf("replication slot %q belongs to database %q, not %q%s: "+
 			"slot names are unique across all databases of a server", name, s.Database, database, another)
 	case s.Plugin != "pgoutput" && s.ConfirmedFlushLSN != 0: // one that is being created has none yet
-		return "slot_plugin", fmt.Errorf("replication slot %q uses output plugin %q, not pgoutput%s", name, s.Plugin, another)
+		return "slot_plugin", fmt.Errorf("replication slot %q uses output plugin %q, not pgoutput%s. %s", name, s.Plugin, another, OtherPluginAdvice)
 	}
 	return "", nil
 }
