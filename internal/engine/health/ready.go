@@ -79,7 +79,7 @@ func (s *Status) sendProblem() string {
 		return "the brokers are not reachable: " + k.LastError
 	case !k.Connected:
 		return "no broker is connected"
-	case retrying > retryGrace:
+	case retrying > retryGrace && s.Unreachable == "": // without the lease, nothing is retried, and the error may be outdated
 		return fmt.Sprintf("the brokers have not acknowledged for %s: %s", retrying.Round(time.Second), k.LastError)
 	case stalled > retryGrace && s.age(k.ThrottledUntil) < retryGrace && !k.ThrottledUntil.IsZero():
 		return fmt.Sprintf("Kafka is throttling the relay because it exceeds a quota, and %d events are waiting; "+

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -111,7 +112,7 @@ func (m *Manager) Status() Status {
 	if s.HeldBack == "" && v.isHeldBack() {
 		s.HeldBack = heldBackMessage + ": " + v.heldBack
 	}
-	s.Unreachable = errorText(v.unreachable())
+	s.Unreachable = cmp.Or(s.Unreachable, errorText(v.unreachable()))
 	return s
 }
 
