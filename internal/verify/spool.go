@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"errors"
 	"os"
 	"unsafe"
 )
@@ -9,9 +8,10 @@ import (
 // tempFile is a file without a name, so the operating system frees it however the process ends.
 // After its first error, it does nothing.
 type tempFile struct {
-	file *os.File
-	size int64
-	err  error
+	file  *os.File
+	named bool // Windows cannot remove an open file, so there it keeps its name until close
+	size  int64
+	err   error
 }
 
 func newTempFile(dir string) (*tempFile, error) {
@@ -19,14 +19,14 @@ func newTempFile(dir string) (*tempFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Remove(file.Name()); err != nil { // some file systems cannot remove an open file
-		return nil, errors.Join(err, file.Close(), os.Remove(file.Name()))
-	}
-	return &tempFile{file: file}, nil
+	return &tempFile{file: file, named: os.Remove(file.Name()) != nil}, nil
 }
 
 func (f *tempFile) close() {
 	f.file.Close() //nolint:errcheck // its content is no longer needed
+	if f.named {
+		os.Remove(f.file.Name()) //nolint:errcheck // the audit's result does not depend on it
+	}
 }
 
 const (
