@@ -2,6 +2,7 @@ package command
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,9 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 		})
 		err = hintAtID(err, s, s.Resend.Where)
 	}
+	if s.Resend.Prefix == "" {
+		err = errors.Join(err, again.StoreDeadLetters(ctx))
+	}
 	result := again.Resent()
 	dead := result.DeadLetters
 	if result.Delivered+dead.Total == 0 {
@@ -91,9 +95,13 @@ func describeResend(s *settings.Settings, preview relay.Preview) string {
 	if preview.Undelivered > 0 {
 		undelivered = fmt.Sprintf("%d matching rows are not delivered yet. They are left to the relay; start it if it is not running.\n", preview.Undelivered)
 	}
+	var open string
+	if preview.OpenDeadLetters {
+		open = "This command does not close the open dead letters. Run -resend " + verify.ResendDeadLetters + " afterwards, which does.\n"
+	}
 	switch {
 	case len(preview.Topics) > 0:
-		return describeTopics(s, preview.Topics) + undelivered + describeResendOrder(s, preview) + describeLateArrival(s)
+		return describeTopics(s, preview.Topics) + undelivered + describeResendOrder(s, preview) + describeLateArrival(s) + open
 	case preview.Undelivered > 0:
 		return undelivered + "There is nothing to resend.\n"
 	}
@@ -128,10 +136,10 @@ func describeResendOrder(s *settings.Settings, preview relay.Preview) string {
 	switch {
 	case len(preview.Unordered) > 0:
 		return "The rows of " + strings.Join(preview.Unordered, ", ") + " have no position, and " + unordered
-	case preview.OrderBy == "" || preview.OrderBy == position:
+	case preview.Unnumbered:
 		return "They are sent in the order of " + position + ". Rows older than that column all have position 0 and " + unordered
 	}
-	return "They are sent in the order of " + preview.OrderBy + ".\n"
+	return "They are sent in the order of " + cmp.Or(preview.OrderBy, position) + ".\n"
 }
 
 // ask puts a question to the terminal. Anything but yes is a no: another answer, none before ctx is

@@ -2,25 +2,39 @@ package verify
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
-// census finds the dead letters that belong to no row, with one bit for each. It covers only those
-// that precede the snapshot, because the row of a later one may not be visible in it.
+// census is a redrive's list of the dead-letter topic. It covers only the dead letters that precede the snapshot,
+// because the row of a later one may not be visible in it.
 type census struct {
-	connector  string
 	partitions []censusPartition
 }
 
 type censusPartition struct {
 	kafkaread.Partition
 	offsets kafkaread.Range
-	owned   bitSet // by the offset from offsets.Start
-	closed  bitSet // those that need no resend, and so no audit; see triage.go
+	handled bookmark // an earlier redrive has dealt with the dead letters up to here
+	last    bookmark
+
+	// By the offset from offsets.Start.
+	exact bitSet // a row has the dead letter's content
+	owned bitSet // that, or the dead letter is taken for that of a corrected row
 }
+
+// bookmark is a place in a partition of the dead-letter topic. The timestamp of the record before that place shows
+// whether the topic is still the same.
+type bookmark struct {
+	next      int64
+	timestamp int64
+}
+
+const bookmarkFormat = "%d@%d"
 
 type bitSet []uint64
 
@@ -33,15 +47,87 @@ func newCensus(ctx context.Context, cfg Config) (*census, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &census{connector: cfg.Connector}
+	c := &census{}
 	for _, p := range partitions {
 		offsets, err := cfg.Kafka.Offsets(ctx, p)
 		if err != nil {
 			return nil, err
 		}
-		c.partitions = append(c.partitions, censusPartition{Partition: p, offsets: offsets, owned: newBitSet(offsets.Len()), closed: newBitSet(offsets.Len())})
+		c.partitions = append(c.partitions, censusPartition{Partition: p, offsets: offsets, exact: newBitSet(offsets.Len()), owned: newBitSet(offsets.Len())})
 	}
 	return c, nil
+}
+
+// resume takes each table's result of bookmarks. It ignores one that is malformed or belongs to another topic.
+func (c *census) resume(ctx context.Context, kafka Kafka, stored []string) error {
+	slices.Sort(stored)
+	for n, text := range slices.Compact(stored) {
+		fields := strings.Fields(text)
+		for i := range c.partitions {
+			p := &c.partitions[i]
+			mark, err := p.confirmedBookmark(ctx, kafka, fields)
+			if err != nil {
+				return err
+			}
+			if n == 0 || mark.next < p.handled.next {
+				p.handled, p.last = mark, mark
+			}
+		}
+	}
+	return nil
+}
+
+func (p *censusPartition) confirmedBookmark(ctx context.Context, kafka Kafka, fields []string) (confirmed bookmark, err error) {
+	mark := parseBookmark(fields, int(p.ID))
+	before := kafkaread.Range{Start: mark.next - 1, End: mark.next}.Intersect(p.offsets)
+	if before.Len() == 0 {
+		return bookmark{}, nil
+	}
+	err = kafka.Read(ctx, p.Partition, before, func(fetched kafkaread.Record) error {
+		if fetched.Timestamp.UnixMilli() == mark.timestamp {
+			confirmed = mark
+		}
+		return nil
+	})
+	return confirmed, err
+}
+
+func parseBookmark(fields []string, partition int) (mark bookmark) {
+	if partition >= len(fields) {
+		return bookmark{}
+	}
+	if _, err := fmt.Sscanf(fields[partition], bookmarkFormat, &mark.next, &mark.timestamp); err != nil {
+		return bookmark{}
+	}
+	return mark
+}
+
+// bookmarks says how far readUnhandled has read each partition.
+func (c *census) bookmarks() string {
+	var fields []string
+	for _, p := range c.partitions {
+		fields = append(fields, fmt.Sprintf(bookmarkFormat, p.last.next, p.last.timestamp))
+	}
+	return strings.Join(fields, " ")
+}
+
+// readUnhandled visits the dead letters that no earlier redrive has dealt with.
+func (c *census) readUnhandled(ctx context.Context, kafka Kafka, visit func(p kafkaread.Partition, offset int64, rec *router.Record)) error {
+	var rec router.Record
+	for i := range c.partitions {
+		p := &c.partitions[i]
+		unhandled := kafkaread.Range{Start: max(p.offsets.Start, p.handled.next), End: p.offsets.End}
+		err := kafka.Read(ctx, p.Partition, unhandled, func(fetched kafkaread.Record) error {
+			convert(fetched, &rec)
+			p.last = bookmark{next: fetched.Offset + 1, timestamp: rec.Timestamp}
+			visit(p.Partition, fetched.Offset, &rec)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *census) empty() bool {
@@ -54,56 +140,40 @@ func (c *census) truncated() bool {
 }
 
 // find returns the partition of a dead letter and its index there, or nil if the census does not cover it.
-func (c *census) find(partition int32, offset int64) (*censusPartition, int64) {
-	if c == nil || int(partition) >= len(c.partitions) {
+func (c *census) find(d *deadLetter) (*censusPartition, int64) {
+	if int(d.partition) >= len(c.partitions) {
 		return nil, 0
 	}
-	if p := &c.partitions[partition]; p.offsets.Start <= offset && offset < p.offsets.End {
-		return p, offset - p.offsets.Start
+	if p := &c.partitions[d.partition]; p.offsets.Start <= d.offset && d.offset < p.offsets.End {
+		return p, d.offset - p.offsets.Start
 	}
 	return nil, 0
 }
 
 func (c *census) setOwned(d *deadLetter) {
-	if p, i := c.find(int32(d.partition), d.offset); p != nil {
+	if p, i := c.find(d); p != nil {
 		p.owned.add(i)
 	}
 }
 
-func (c *census) setClosed(d *deadLetter) {
-	if p, i := c.find(int32(d.partition), d.offset); p != nil {
-		p.closed.add(i)
+func (c *census) setExact(d *deadLetter) {
+	if p, i := c.find(d); p != nil {
+		p.owned.add(i)
+		p.exact.add(i)
 	}
 }
 
-// isClosed may be called on nil.
-func (c *census) isClosed(partition int32, offset int64) bool {
-	p, i := c.find(partition, offset)
-	return p != nil && p.closed.has(i)
+func (c *census) isOwned(d *deadLetter) bool {
+	p, i := c.find(d)
+	return p != nil && p.owned.has(i)
 }
 
-// countUnowned counts the dead letters of one event once, for the first maxMarks events.
-func (c *census) countUnowned(ctx context.Context, kafka Kafka, h hasher) (count int, err error) {
-	seen := map[uint64]bool{}
-	var rec router.Record
-	for _, p := range c.partitions {
-		err := kafka.Read(ctx, p.Partition, p.offsets, func(fetched kafkaread.Record) error {
-			if p.owned.has(fetched.Offset - p.offsets.Start) {
-				return nil
-			}
-			convert(fetched, &rec)
-			event := h.chain(h.chain(h.id(rec.ID()), rec.Key), rec.Value)
-			if writtenBy(c.connector, &rec) && !seen[event] {
-				count++
-				if len(seen) < maxMarks {
-					seen[event] = true
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return 0, err
-		}
-	}
-	return count, nil
+func (c *census) isExact(d *deadLetter) bool {
+	p, i := c.find(d)
+	return p != nil && p.exact.has(i)
+}
+
+func (c *census) isHandled(d *deadLetter) bool {
+	p, _ := c.find(d)
+	return p != nil && d.offset < p.handled.next
 }

@@ -30,11 +30,15 @@ type sighting struct {
 
 	match        match // the best of its records
 	deadLettered bool
-	resentLast   bool // -resend wrote its last record
+	listed       bool // its row has an OpenAt; no record changes that
 }
+
+func (s *sighting) forget() { *s = sighting{listed: s.listed} }
 
 // found reports that a record has the event's id.
 func (s *sighting) found() bool { return s.match != noRecord }
+
+func (s *sighting) deliveredByRelay() bool { return s.arrival != 0 && s.match.delivered() }
 
 // eventOrder is an order in which an audit visits its events.
 type eventOrder int

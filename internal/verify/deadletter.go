@@ -21,19 +21,27 @@ type deadLetter struct {
 	foreign     bool   // its headers name another relay, which shares the topic
 }
 
-func (a *audit) newDeadLetter(p kafkaread.Partition, offset int64, rec *router.Record) deadLetter {
+func (m *matcher) newDeadLetter(p kafkaread.Partition, offset int64, rec *router.Record) deadLetter {
 	d := deadLetter{
 		recordPlace: recordPlace{offset: offset, timestamp: rec.Timestamp, partition: uint32(p.ID), resent: rec.Header(ResentHeader) != nil},
-		id:          a.hasher.id(rec.ID()),
-		asRecord:    a.hasher.rejectedRecord(rec),
-		asRow:       a.hasher.rejectedRow(rec, a.cfg.EventColumns),
-		foreign:     !writtenBy(a.cfg.Connector, rec),
+		id:          m.hasher.id(rec.ID()),
+		asRecord:    m.hasher.rejectedRecord(rec),
+		asRow:       m.hasher.rejectedRow(rec, m.cfg.EventColumns),
+		foreign:     !writtenBy(m.cfg.Connector, rec),
 	}
-	stage, intended := rec.Header("__connect.errors.stage"), rec.Header("__connect.errors.topic")
-	if stage != nil && intended != nil && string(stage.Value) != kafka.StageRoute {
-		d.intended = a.hasher.topic(string(intended.Value))
+	if topic := intendedTopic(rec); topic != "" {
+		d.intended = m.hasher.topic(topic)
 	}
 	return d
+}
+
+// intendedTopic returns "" unless a dead letter's headers name the topic of its record.
+func intendedTopic(rec *router.Record) string {
+	stage, intended := rec.Header("__connect.errors.stage"), rec.Header("__connect.errors.topic")
+	if stage == nil || intended == nil || string(stage.Value) == kafka.StageRoute {
+		return ""
+	}
+	return string(intended.Value)
 }
 
 // writtenBy reports false if a dead letter's headers name another relay.
@@ -67,7 +75,7 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 		}
 		err = a.cfg.Kafka.Read(ctx, p, offsets, func(fetched kafkaread.Record) error {
 			a.meter.countRecord()
-			if convert(fetched, &rec); rec.ID() != nil && !a.census.isClosed(p.ID, fetched.Offset) {
+			if convert(fetched, &rec); rec.ID() != nil {
 				a.addDeadLetter(a.newDeadLetter(p, fetched.Offset, &rec), reasonOf(&rec))
 			}
 			return a.spill.failure()
@@ -89,28 +97,23 @@ func (a *audit) addDeadLetter(d deadLetter, reason string) {
 }
 
 func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
+	if a.redrive != nil {
+		a.assignDeadLetter(d)
+		return
+	}
 	owners := a.ownersOf(d)
 	if len(owners) == 0 {
-		// The options or the row may have been fixed since. That proves too little for an audit,
-		// but it is worth showing, and at worst costs a redrive a duplicate.
+		// The options or the row may have been fixed since. That proves too little for an audit, but it is worth showing.
 		owners = a.undeliveredWithID(d.id)
-		if a.census != nil && d.foreign {
-			return
-		}
 	}
 	for _, e := range owners {
-		if a.census != nil {
-			e.deadLettered = true
-			a.census.setOwned(d)
-		}
-		if e.found() {
+		switch {
+		case e.match.delivered():
 			continue
-		}
-		if !e.deadLettered && !d.foreign {
-			a.changedDeadLetter = true
-		}
-		if e.deadLettered && !a.redrive {
+		case e.deadLettered:
 			a.followDeadLetter(e, d)
+		case !d.foreign:
+			a.changedDeadLetter = true
 		}
 		if a.located != nil {
 			a.located.addDeadLetter(int(e.row), d.location(kafkaread.Partition{Topic: a.cfg.DeadLetterTopic, ID: int32(d.partition)}), reason)
@@ -118,22 +121,39 @@ func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
 	}
 }
 
-// standsFor compares a dead letter with an event that has its id. Ids are unique only within a table, so the content must
-// match too, and the topic if the dead letter names a valid one.
-func (a *audit) standsFor(d *deadLetter, e *event) bool {
-	if topic := a.topicOfEvent(e).Topic; d.intended != 0 && topic != "" && a.hasher.topic(topic) != d.intended {
+// assignDeadLetter is matchDeadLetter for a redrive. If the dead letter equals no row, its id is enough, because a wrong
+// guess only costs a duplicate.
+func (a *audit) assignDeadLetter(d *deadLetter) {
+	census := a.redrive.census
+	for e := range a.chunk.withID(d.id) {
+		t := a.topicOfEvent(e)
+		exact := a.standsFor(d, t.Topic, e.deadLetter)
+		guessed := !d.foreign && !census.isExact(d) && !e.deliveredByRelay()
+		if (exact || guessed) && (e.listed || !census.isHandled(d)) {
+			e.deadLettered = true
+			census.setOwned(d)
+			a.followDeadLetter(e, d)
+			a.ends.noteDeadLetter(t, d, e, exact)
+		}
+	}
+}
+
+// standsFor compares a dead letter with the topic and the deadLetterOf a row that has its id. Ids are unique only within a
+// table, so the content must match too, and the topic if the dead letter names a valid one.
+func (m *matcher) standsFor(d *deadLetter, topic string, content uint32) bool {
+	if d.intended != 0 && topic != "" && m.hasher.topic(topic) != d.intended {
 		return false
 	}
-	return e.deadLetter == d.asRecord || e.deadLetter == d.asRow
+	return content == d.asRecord || content == d.asRow
 }
 
 // ownersOf returns the events that a dead letter may stand for.
 func (a *audit) ownersOf(d *deadLetter) (owners []*event) {
 	for e := range a.chunk.withID(d.id) {
-		if !a.standsFor(d, e) {
+		if !a.standsFor(d, a.topicOfEvent(e).Topic, e.deadLetter) {
 			continue
 		}
-		if !e.found() && !e.deadLettered {
+		if !e.match.delivered() && !e.deadLettered {
 			e.deadLettered = true
 			return []*event{e} // it stands for one row
 		}
@@ -145,7 +165,7 @@ func (a *audit) ownersOf(d *deadLetter) (owners []*event) {
 // undeliveredWithID returns the events with a dead letter's id that the relay has not delivered itself.
 func (a *audit) undeliveredWithID(id uint64) (events []*event) {
 	for e := range a.chunk.withID(id) {
-		if e.arrival == 0 {
+		if !e.deliveredByRelay() {
 			events = append(events, e)
 		}
 	}
@@ -153,14 +173,14 @@ func (a *audit) undeliveredWithID(id uint64) (events []*event) {
 }
 
 // deadLetterOf returns the hash of the dead letter that a row would have.
-func (a *audit) deadLetterOf(row *Row) uint32 {
+func (m *matcher) deadLetterOf(row *Row) uint32 {
 	switch {
 	case row.Record != nil:
-		return a.hasher.rejectedRecord(row.Record)
+		return m.hasher.rejectedRecord(row.Record)
 	case row.InvalidTopic != nil:
-		return a.hasher.rejectedRecord(row.InvalidTopic)
+		return m.hasher.rejectedRecord(row.InvalidTopic)
 	}
-	return a.hasher.rejectedRow(row.DeadLetter, a.cfg.EventColumns)
+	return m.hasher.rejectedRow(row.DeadLetter, m.cfg.EventColumns)
 }
 
 // rejectedRecord hashes the dead letter of a routed record. It omits Avro's schema ids, which a

@@ -17,7 +17,7 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 	report := &Report{Events: a.located, oneEvent: a.rows == 1 && !a.cfg.Full}
 	if len(a.verdicts) > 0 {
 		var err error
-		if report.Repairs, err = a.explain(ctx); err != nil {
+		if report.Repairs, err = a.explain(ctx, report); err != nil {
 			return nil, err
 		}
 	}
@@ -32,7 +32,7 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		report.add(t.TopicReport)
 	}
 	report.changedDeadLetter = a.changedDeadLetter && report.Total.Missing+report.Total.Undecidable > 0
-	if report.Total.DeadLettered > 0 || report.changedDeadLetter {
+	if report.openDeadLetters > 0 || report.changedDeadLetter {
 		args := []string{"-resend", ResendDeadLetters}
 		if a.cfg.OrderBy != "" {
 			args = append(args, "-snapshot.order.by", a.cfg.OrderBy)
@@ -43,11 +43,14 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 }
 
 // explain counts and names the rows that do not match, and plans their repair.
-func (a *audit) explain(ctx context.Context) ([]Repair, error) {
+func (a *audit) explain(ctx context.Context, report *Report) ([]Repair, error) {
 	var plans repairPlans
 	var kafkaErr error
 	err := a.rescan(ctx, func(n int, t *topic, row *Row) {
 		v := a.verdicts.of(n)
+		if v.openDeadLetter(row) {
+			report.addOpenDeadLetter(row)
+		}
 		if (v == missing || v == stale) && row.Pending {
 			v = pending
 		}

@@ -12,14 +12,13 @@ type keyHistory struct {
 	target uint32 // of its first event
 	events int
 
-	absent      bool // an event has no record
+	absent      bool // an event is not delivered
 	unexplained bool // an event has no matching record, and is not just a dead letter
 
 	// Of the events that have a record.
-	found         bool
-	newest        event
-	last          event // the one whose record comes last
-	hadDeadLetter bool
+	found  bool
+	newest event
+	last   event // the one whose record comes last
 
 	// Of the events whose original record Kafka retains.
 	retained    bool
@@ -32,12 +31,12 @@ type keyHistory struct {
 // add takes the key's events in the order byKey.
 func (h *keyHistory) add(e *event) {
 	h.events++
-	h.absent = h.absent || !e.found()
-	h.unexplained = h.unexplained || (e.match != identical && (e.found() || !e.deadLettered))
+	h.absent = h.absent || !e.match.delivered()
+	h.unexplained = h.unexplained || (e.match != identical && (e.match.delivered() || !e.deadLettered))
 	if !e.found() {
 		return
 	}
-	h.found, h.newest, h.hadDeadLetter = true, *e, h.hadDeadLetter || e.deadLettered
+	h.found, h.newest = true, *e
 	if e.lastRecord > h.last.lastRecord {
 		h.last = *e
 	}

@@ -48,3 +48,11 @@ func (c content) compare(record content) match {
 // delivered is the rule by which an audit and a redrive decide that an event need not be sent. Its id is not enough,
 // because ids are unique only within a table, and several tables may feed one topic.
 func (m match) delivered() bool { return m >= otherHeaders }
+
+// matcher hashes rows, records and dead letters, so that they can be compared.
+type matcher struct {
+	cfg    Config
+	hasher hasher
+}
+
+func newMatcher(cfg Config) matcher { return matcher{cfg: cfg, hasher: newHasher(cfg.Envelope)} }

@@ -1,7 +1,6 @@
 package verify_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -134,14 +133,14 @@ func (m *model) Count(context.Context, *verify.Table, string) (int, error) { ret
 
 func (m *model) Estimate(context.Context) (int, error) { return len(m.rows), nil }
 
-// WithIDs returns a view of the table.
-func (m *model) WithIDs(_ context.Context, headers [][]byte) (verify.Source, error) {
+// Listed returns a view of the table.
+func (m *model) Listed() verify.Source {
 	view := *m
-	view.rows = slices.DeleteFunc(slices.Clone(m.rows), func(row verify.Row) bool {
-		return !slices.ContainsFunc(headers, func(id []byte) bool { return bytes.Equal(id, row.ID) })
-	})
-	return &view, nil
+	view.rows = slices.DeleteFunc(slices.Clone(m.rows), func(row verify.Row) bool { return row.OpenAt == 0 })
+	return &view
 }
+
+func (m *model) Bookmarks() []string { return []string{""} }
 
 // Where selects too much, as the condition for a table without a position column does.
 func (m *model) Where(map[string]string) verify.Source { return m }

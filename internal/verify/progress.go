@@ -73,3 +73,5 @@ func (m *meter) wait(await func() error) error {
 	m.began = m.began.Add(time.Since(since))
 	return err
 }
+
+func newMeter(report func(Progress)) meter { return meter{report: report, began: time.Now()} }

@@ -162,7 +162,8 @@ func (a *audit) noteOtherKey(t *topic, key uint64) {
 func (a *audit) matchRecord(r *record) {
 	at := r.place
 	t := a.targets[at.partition].topic
-	e := a.find(t, r.id)
+	e := a.eventFor(t, r)
+	a.ends.noteRecord(t, r, e)
 	if e == nil || at.resent || r.key != e.key {
 		a.noteOtherKey(t, r.key)
 	}
@@ -174,7 +175,7 @@ func (a *audit) matchRecord(r *record) {
 	if e.found() {
 		t.Duplicates++
 	}
-	e.lastRecord, e.resentLast = r.number, at.resent
+	e.lastRecord = r.number
 	if e.target != at.partition && e.target != t.anyPartition {
 		t.OtherPartition++
 	}
@@ -189,6 +190,22 @@ func (a *audit) matchRecord(r *record) {
 	if a.located != nil {
 		a.located.addRecord(int(e.row), at.location(a.targets[at.partition].partition.Partition))
 	}
+}
+
+// eventFor returns the event that has a record's id, or nil. An audit reports any such record. A redrive orders a key's
+// events by their records, so it disregards those that appear to belong to another table's row.
+func (a *audit) eventFor(t *topic, r *record) *event {
+	e := a.find(t, r.id)
+	if e == nil || a.redrive == nil {
+		return e
+	}
+	switch delivers := e.content.compare(r.content).delivered(); {
+	case r.key != e.key, !delivers && e.match.delivered():
+		return nil
+	case delivers && e.match == onlyID:
+		e.arrival = 0
+	}
+	return e
 }
 
 // sampleDifference keeps the places of some different records, to name the differing parts later.

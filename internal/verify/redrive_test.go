@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -228,5 +229,64 @@ func TestAuditOfACorrectedRowPointsToTheRedrive(t *testing.T) {
 		if report.Total.Missing != 1 || report.ExitCode != 3 || strings.Contains(text.String(), "-resend dead-letters") != hasDeadLetter {
 			t.Errorf("with a dead letter: %t; exit code %d:\n%s", hasDeadLetter, report.ExitCode, &text)
 		}
+	}
+}
+
+func TestRecordWithTheSameIDDoesNotDeliverADeadLetter(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*kafkaread.Record){
+		"other key":   func(r *kafkaread.Record) { r.Key = []byte("other") },
+		"other value": func(r *kafkaread.Record) { r.Value = []byte("other") },
+		"resent": func(r *kafkaread.Record) {
+			r.Value, r.Headers = []byte("other"), append(r.Headers, header(verify.ResentHeader, "true"))
+		},
+	} {
+		m := newDeadLetterModel()
+		row := m.insert(1)
+		m.deliver(row)
+		change(&m.log[0])
+		m.now = m.now.Add(time.Second)
+		m.deadLetter(row)
+		report, err := verify.Run(t.Context(), m.config(oneChunk))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := textOf(t, report); !strings.Contains(text, `OK: 0 matching and 1 in the dead-letter topic. Dead letters that were not resent: 1 (id "1").`) {
+			t.Errorf("%s:\n%s", name, text)
+		}
+		if plan := m.redrive(t, oneChunk); len(m.log) != 2 || plan.Doubtful > 0 {
+			t.Errorf("%s: %d records, and the stale keys %v", name, len(m.log), plan.DoubtfulKeys)
+		}
+	}
+}
+
+func TestResentRecordIsFoundWhateverItsTimestamp(t *testing.T) {
+	t.Parallel()
+	m := newDeadLetterModel()
+	m.dead.now = time.Now()
+	m.dead.deliver(m.insert(1))
+	m.resend(m.rows)
+	m.fill(5000)
+	m.rows = m.rows[:1]
+	if _, plan := m.plan(t, oneChunk); plan.DeadLetters > 0 {
+		t.Error("the redrive sends it again")
+	}
+	if report, err := verify.Run(t.Context(), m.config(oneChunk)); err != nil || report.Total.Matching != 1 {
+		t.Errorf("got %+v, %v", report, err)
+	}
+}
+
+func TestRedriveCountsOnlyUndeliveredEventsAsGone(t *testing.T) {
+	t.Parallel()
+	m := newDeadLetterModel()
+	for key := range 3 {
+		m.deadLetter(m.insert(key))
+	}
+	m.resend(m.rows[:2])
+	m.log[1].Value = []byte("corrected")
+	m.deliver(m.insert(0))
+	m.rows = m.rows[3:]
+	if _, plan := m.plan(t, oneChunk); plan.Gone != 1 || !slices.Equal(plan.GoneExamples, []string{"3"}) {
+		t.Errorf("%d are gone: %v", plan.Gone, plan.GoneExamples)
 	}
 }

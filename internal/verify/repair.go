@@ -44,7 +44,10 @@ type repairPlan struct {
 
 type repairPlans []*repairPlan
 
-func (plans *repairPlans) add(row *Row) {
+func (plans *repairPlans) add(row *Row) { plans.addWithin(row, maxKeyBytes) }
+
+// addWithin selects all keys once their list exceeds a number of bytes.
+func (plans *repairPlans) addWithin(row *Row, limit int) {
 	i := len(*plans) - 1
 	for i >= 0 && (*plans)[i].table != row.Table {
 		i--
@@ -68,7 +71,7 @@ func (plans *repairPlans) add(row *Row) {
 		key := string(row.Key)
 		p.keys[key] = true
 		p.keyBytes += len(key) + len(`'', `)
-		p.allKeys = p.keyBytes > maxKeyBytes || strings.ContainsFunc(key, func(r rune) bool { return !strconv.IsPrint(r) })
+		p.allKeys = p.keyBytes > limit || strings.ContainsFunc(key, func(r rune) bool { return !strconv.IsPrint(r) })
 	}
 }
 
@@ -130,15 +133,6 @@ func (p *repairPlan) boundedCondition() string {
 		return p.condition()
 	}
 	return fmt.Sprintf("%s AND %s <= %d", p.condition(), p.table.PositionColumn, int64(math.MaxInt64))
-}
-
-// conditions returns the boundedCondition of each table, by its name.
-func (plans repairPlans) conditions() map[string]string {
-	conditions := map[string]string{}
-	for _, p := range plans {
-		conditions[p.table.Name] = p.boundedCondition()
-	}
-	return conditions
 }
 
 func (p *repairPlan) keyCondition() string {

@@ -84,16 +84,6 @@ func (r *Replay) runTable(ctx context.Context, p *repairPlan, selected func(*Row
 	return commit()
 }
 
-// Narrowed returns a Source for each table of an earlier plan, with the keys that it affects.
-func (d *Database) Narrowed(earlier *Plan) (sources []Source) {
-	for _, p := range earlier.tables {
-		if t := d.table(p.table.Name); t != nil {
-			sources = append(sources, d.Where(map[string]string{t.Name: p.boundedCondition()}))
-		}
-	}
-	return sources
-}
-
 // table returns nil if the snapshot has no such table.
 func (d *Database) table(name string) *sourceTable {
 	i := slices.IndexFunc(d.tables, func(t *sourceTable) bool { return t.Name == name })

@@ -97,6 +97,16 @@ type Report struct {
 
 	oneEvent          bool // the user has asked where one event is
 	changedDeadLetter bool // a missing or undecidable event may be a dead letter whose row was corrected
+
+	openDeadLetters int // includes the listed ones that are missing or undecidable, as when Kafka has removed its copy
+	openExamples    []string
+}
+
+func (r *Report) addOpenDeadLetter(row *Row) {
+	r.openDeadLetters++
+	if len(r.openExamples) < maxExamples {
+		r.openExamples = append(r.openExamples, string(row.ID))
+	}
 }
 
 func (r *Report) add(t TopicReport) {

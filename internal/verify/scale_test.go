@@ -193,28 +193,18 @@ func TestSearchGivesTheVerdictsOfAFullRead(t *testing.T) {
 	}
 }
 
-func TestRedriveReadsFromItsOldestOpenDeadLetter(t *testing.T) {
+func TestSelectionOfManyRowsCountsLaterDuplicates(t *testing.T) {
 	t.Parallel()
-	requireGrowth(t, 1.5, 3000, func(size int) int {
-		m := newDeadLetterModel()
-		m.fill(1500)
-		m.deadLetter(verify.Row{ID: []byte("pruned")})
-		closed := []verify.Row{m.insert(1), m.insert(1)}
-		m.deadLetter(closed[0])
-		m.deliver(closed[1])
-		m.resend(closed)
-		m.fill(size)
-		open := []verify.Row{m.insert(1), m.insert(1)}
-		m.deadLetter(open[0])
-		m.deliver(open[1])
-		rows := len(m.rows)
-
-		_, plan := m.plan(t, 0)
-		if got := m.selected(plan); !slices.Equal(ids(got), ids(open)) || plan.Gone != 1 {
-			t.Errorf("selected %v with %d gone, want %v with 1", ids(got), plan.Gone, ids(open))
-		}
-		return m.visited - 2*rows // the model's Where has no effect; test/e2e counts the table's buffers
-	})
+	m := newModel(verify.DeclaredOrder)
+	m.table.TimeColumn = "created_at"
+	m.fill(15_000)
+	m.rows = m.rows[10_000:][:21]
+	for _, row := range m.rows {
+		m.deliver(row)
+	}
+	if report := m.run(t, verify.Config{}); report.Total.Duplicates != 21 || report.Topics[0].ReadAll {
+		t.Error(textOf(t, report))
+	}
 }
 
 func TestRedriveCompletesARunThatWasInterruptedLongAgo(t *testing.T) {

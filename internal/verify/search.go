@@ -70,7 +70,7 @@ func (a *audit) spanOf(t *topic, p *partition) span {
 // searchNearby reads ever larger windows of the topics. It reports true as soon as they show that every event is
 // delivered or a dead letter, and that no key is stale. Otherwise, it leaves the audit as it was.
 func (a *audit) searchNearby(ctx context.Context) (proven bool, err error) {
-	if err := a.followRepeatedKeys(ctx); err != nil {
+	if err := a.extendToEnds(ctx); err != nil {
 		return false, err
 	}
 	for scale := int64(1); ; {
@@ -86,7 +86,7 @@ func (a *audit) searchNearby(ctx context.Context) (proven bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if !found.unexplained && !found.disordered && !a.spansGrew {
+		if !found.unexplained && (!found.disordered || a.redrive != nil) && !a.spansGrew {
 			return true, a.judge(ctx, found)
 		}
 		blocked := a.anyTopic(func(t *topic) bool { return t.blocked }) // each further attempt would wait again
@@ -109,11 +109,12 @@ func (a *audit) searchNearby(ctx context.Context) (proven bool, err error) {
 	return false, nil
 }
 
-// followRepeatedKeys extends the search to the end of each partition in which a key may be stale. That takes two selected
-// events of the key, and an older one may have been resent at any time since.
-func (a *audit) followRepeatedKeys(ctx context.Context) error {
+// extendToEnds extends the search to the end of each partition in which a key may be stale. That takes two selected
+// events of the key, and an older one may have been resent at any time since. All but the lookup of a few events read
+// that far anyway, to count later duplicates or to see how a redrive has left its keys.
+func (a *audit) extendToEnds(ctx context.Context) error {
 	return a.eachKey(ctx, func(h *keyHistory) error {
-		if h.events > 1 && h.topic.order != NoOrder {
+		if a.rows > maxLocated || a.redrive != nil || (h.events > 1 && h.topic.order != NoOrder) {
 			a.targets[h.target].span.toEnd = true
 		}
 		return nil
@@ -123,7 +124,9 @@ func (a *audit) followRepeatedKeys(ctx context.Context) error {
 // followDeadLetter extends the search to every place in which a resend can have put the event.
 func (a *audit) followDeadLetter(e *event, d *deadLetter) {
 	since := max(earliest, d.timestamp)
-	if d.resent { // the relay may have delivered the event long before this resend failed
+	// Only the progress row can confirm that the event is undelivered, because a resent record's timestamp may be anything.
+	// And if a resend made the dead letter, the relay may have delivered the event long before.
+	if !e.listed || d.resent {
 		since = earliest
 	}
 	if a.targets[a.topicOfEvent(e).anyPartition].extend(span{wanted: true, first: since, toEnd: true}) {
@@ -186,32 +189,12 @@ func (a *audit) windowAround(ctx context.Context, p *partition, s span, margin, 
 	return window, err
 }
 
-// placeWindowsSince makes a redrive read only its keys' partitions, from its oldest open dead letter on.
-func (a *audit) placeWindowsSince(ctx context.Context) (err error) {
-	for _, t := range a.topics {
-		for _, p := range t.partitions {
-			rows := a.spanOf(t, p)
-			if p.window = (kafkaread.Range{}); !rows.wanted {
-				continue
-			}
-			s := span{first: a.since, toEnd: true}
-			if a.cfg.EventTime { // a later event may have an earlier timestamp
-				s = s.union(rows)
-			}
-			if p.window, err = a.windowAround(ctx, p, s, searchMargin, 0); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func (a *audit) readWindows(ctx context.Context) (findings, error) {
 	if err := a.readTopics(ctx); err != nil {
 		return findings{}, err
 	}
 	found, err := a.survey(ctx)
-	if err != nil || !found.absent {
+	if err != nil || (!found.absent && a.redrive == nil) {
 		return found, err
 	}
 	if err := a.readDeadLetters(ctx); err != nil {
@@ -223,6 +206,7 @@ func (a *audit) readWindows(ctx context.Context) (findings, error) {
 // forgetRecords discards all that an attempt has learned from Kafka, which may be wrong about the whole topic.
 func (a *audit) forgetRecords() {
 	a.forgetSightings()
+	a.ends.forgetRecords()
 	a.forgetWindows()
 	a.located.forgetLocations()
 	a.otherKeys = nil

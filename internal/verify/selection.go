@@ -1,19 +1,10 @@
 package verify
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -22,11 +13,12 @@ import (
 type selection struct {
 	*Database
 	conditions map[string]string // by table name
+	sorted     bool              // -verify needs no order, because it has the ranks
 }
 
 // Where implements Tables.
 func (d *Database) Where(conditions map[string]string) Source {
-	return selection{Database: d, conditions: conditions}
+	return selection{Database: d, conditions: conditions, sorted: true}
 }
 
 // selected returns the rows that meet the audit's own condition.
@@ -35,7 +27,7 @@ func (d *Database) selected() Source {
 	for _, t := range d.tables {
 		conditions[t.Name] = d.cfg.Replication.Selection.Where
 	}
-	return d.Where(conditions)
+	return selection{Database: d, conditions: conditions}
 }
 
 // Scan implements Source.
@@ -54,8 +46,11 @@ func (s selection) Scan(ctx context.Context, visit func(*Row) error) error {
 		}
 	}
 	return s.eachTable(func(t *sourceTable, rows replication.Selection) error {
+		if s.sorted {
+			rows.OrderBy = t.orderBy()
+		}
 		ranks := noPositions
-		err := s.scanTable(ctx, t, rows, func(row *Row) error { // unsorted, because the ranks give the order
+		err := s.scanTable(ctx, t, rows, func(row *Row) error {
 			ranks = positionRange{first: min(ranks.first, row.Rank), last: max(ranks.last, row.Rank)}
 			return visit(row)
 		})
@@ -100,85 +95,4 @@ func (s selection) eachTable(do func(*sourceTable, replication.Selection) error)
 		}
 	}
 	return nil
-}
-
-// WithIDs implements Tables.
-func (d *Database) WithIDs(ctx context.Context, headers [][]byte) (Source, error) {
-	var texts []string
-	for _, header := range headers {
-		texts = append(texts, string(header), strings.Trim(string(header), `"`))
-		var unquoted string
-		if json.Unmarshal(header, &unquoted) == nil { // the header converter may write JSON
-			texts = append(texts, unquoted)
-		}
-	}
-	slices.Sort(texts)
-	texts = slices.Compact(texts)
-	conditions := map[string]string{}
-	for _, t := range d.tables {
-		if err := d.checkIDsSearchable(ctx, t); err != nil {
-			return nil, err
-		}
-		column := t.router.IDColumn()
-		var literals []string
-		for _, text := range texts {
-			if literal, valid := idLiterals[column.TypeOID](text); valid {
-				literals = append(literals, literal)
-			}
-		}
-		if len(literals) > 0 {
-			conditions[t.Name] = replication.Quote(column.Name) + " IN (" + strings.Join(literals, ", ") + ")"
-		}
-	}
-	return d.Where(conditions), nil
-}
-
-// checkIDsSearchable routes a few rows, because a placement or a transform can put anything into the id header. A search
-// for such a header would find no row, and its dead letter would wrongly count as one whose row is gone.
-func (d *Database) checkIDsSearchable(ctx context.Context, t *sourceTable) error {
-	column := t.router.IDColumn()
-	if idLiterals[column.TypeOID] == nil {
-		return ErrIDsNotSearchable
-	}
-	// The scan omits the rows of other shards, so a sample of those would prove nothing.
-	sample := fmt.Sprintf("%[1]s = ANY (ARRAY(SELECT %[1]s FROM %[2]s LIMIT 10))",
-		replication.Quote(column.Name), t.from+replication.Selection{OrderBy: "1"}.SQL(t.shard))
-	empty, routed, differs := true, false, false
-	err := d.scanTable(ctx, t, replication.Selection{Where: sample}, func(row *Row) error {
-		if empty = false; row.Record != nil {
-			routed = true
-			differs = differs || !bytes.Equal(bytes.Trim(row.Record.ID(), `"`), bytes.Trim(row.ID, `"`))
-		}
-		return nil
-	})
-	if err == nil && (differs || !empty && !routed) {
-		return ErrIDsNotSearchable
-	}
-	return err
-}
-
-// idLiterals has a function for each type of id column, which returns a text as an SQL literal. The text is not valid if
-// no value of the type is written like that, as for the id of another table.
-var idLiterals = map[uint32]func(text string) (literal string, valid bool){
-	pgtype.UUIDOID:    uuidLiteral,
-	pgtype.TextOID:    textLiteral,
-	pgtype.VarcharOID: textLiteral,
-	pgtype.BPCharOID:  textLiteral,
-	pgtype.Int4OID:    integerLiteral,
-	pgtype.Int8OID:    integerLiteral,
-}
-
-var uuidText = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-
-func uuidLiteral(text string) (string, bool) {
-	return replication.Literal(text), uuidText.MatchString(text)
-}
-
-func textLiteral(text string) (string, bool) {
-	return replication.Literal(text), utf8.ValidString(text) && !strings.Contains(text, "\x00")
-}
-
-func integerLiteral(text string) (string, bool) {
-	n, err := strconv.ParseInt(text, 10, 64)
-	return strconv.FormatInt(n, 10), err == nil
 }

@@ -16,12 +16,7 @@ type suspect struct {
 	topic     *topic
 	newestRow uint32
 
-	// The event of the key's last record that has a selected row.
-	lastRow    uint32
-	lastID     uint64
-	lastResent bool
-
-	hadDeadLetter bool // one of the key's delivered events has a dead letter
+	lastID uint64 // of the key's last record that has a selected row
 
 	// Set by readKeyEnds.
 	scattered  bool // the key has records in several partitions, so none is its last
@@ -30,14 +25,7 @@ type suspect struct {
 }
 
 func newSuspect(h *keyHistory) *suspect {
-	return &suspect{
-		topic:         h.topic,
-		newestRow:     h.newest.row,
-		lastRow:       h.last.row,
-		lastID:        h.last.id,
-		lastResent:    h.last.resentLast,
-		hadDeadLetter: h.hadDeadLetter,
-	}
+	return &suspect{topic: h.topic, newestRow: h.newest.row, lastID: h.last.id}
 }
 
 // precedes reports whether the first of two events of one key is known to be older.
@@ -74,9 +62,6 @@ func (a *audit) markStale(ctx context.Context, suspects map[uint64]*suspect) err
 			a.verdicts.set(int(s.newestRow), behindOpenTransaction)
 		default:
 			a.verdicts.set(int(s.newestRow), stale)
-			if a.redrive && s.lastResent {
-				a.staleEnds[int(s.lastRow)] = s.hadDeadLetter
-			}
 		}
 	}
 	return nil

@@ -142,14 +142,14 @@ func (a *audit) nameRepeatedID(ctx context.Context, index int) error {
 func (a *audit) forgetSightings() {
 	a.order = unsorted
 	for i := range a.chunk.events {
-		a.chunk.events[i].sighting = sighting{}
+		a.chunk.events[i].forget()
 	}
 	if a.spill == nil {
 		return
 	}
 	for bucket := range bucketCount {
 		a.spill.events.drain(bucket, func(e *event) {
-			e.sighting = sighting{}
+			e.forget()
 			a.chunk.events = append(a.chunk.events, *e)
 		})
 		a.storeChunk()

@@ -21,6 +21,7 @@ import (
 type Table struct {
 	Name           string // schema.table
 	OneOfSeveral   bool
+	SharesIDs      bool // a row of another table may have the same id
 	Order          Order
 	OrderBy        string // -snapshot.order.by
 	KeyColumn      string

@@ -29,6 +29,7 @@ func (r *Report) Text(w io.Writer) error {
 	} else if err := r.writeAudit(out); err != nil {
 		return err
 	}
+	fmt.Fprintf(out, "\n%s\n", r.Summary())
 	r.writeRepairs(out)
 	if r.changedDeadLetter {
 		fmt.Fprintln(out, "A dead letter has the id of an event that was not found, but other content. "+
@@ -83,7 +84,6 @@ func (r *Report) writeAudit(out io.Writer) error {
 		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: that check needs a position column or -snapshot.order.by, and one table per topic.")
 	}
 	r.writeRanges(out)
-	fmt.Fprintf(out, "\n%s\n", r.Summary())
 	return nil
 }
 
@@ -110,6 +110,25 @@ func (t *TopicReport) describeRanges() string {
 
 // Summary is the outcome in one line.
 func (r *Report) Summary() string {
+	if r.openDeadLetters == 0 {
+		return r.outcome()
+	}
+	return fmt.Sprintf("%s Dead letters that were not resent: %d (%s).", r.outcome(), r.openDeadLetters, ListIDs(r.openExamples, r.openDeadLetters))
+}
+
+// ListIDs names some of a number of events.
+func ListIDs(examples []string, total int) string {
+	var names []string
+	for _, id := range examples {
+		names = append(names, fmt.Sprintf("id %.200q", id))
+	}
+	if more := total - len(examples); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (r *Report) outcome() string {
 	switch n := r.Total; {
 	case n.Stale > 0:
 		return fmt.Sprintf("FAILED: %d missing, %d different and %d stale among %d events.", n.Missing, n.Different, n.Stale, n.Rows)

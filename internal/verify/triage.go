@@ -2,188 +2,116 @@ package verify
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"math"
 	"slices"
+	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
-// The dead-letter topic also keeps the dead letters that were resent long ago, or whose rows were pruned. An audit from
-// the oldest of those would read everything since. So a redrive first closes each dead letter that needs nothing more,
-// by looking up its row and reading only as far as its resent record. A doubtful one stays open, and the audit decides.
+// maxAuditedKeyBytes bounds the list of keys in the query of a redrive's audit.
+const maxAuditedKeyBytes = 1 << 20
 
-// triageBatch is how many dead letters are held in memory.
-const triageBatch = 50_000
-
-// openDeadLetters says what a redrive must audit.
-type openDeadLetters struct {
-	rows  repairPlans
-	since int64 // in Unix milliseconds; no older record concerns them
+// candidates are the rows that may be open dead letters. Only the audit of their keys decides whether they were delivered.
+type candidates struct {
+	tables   repairPlans
+	keys     keySet          // by Redrive.keyOf
+	unlisted map[string]bool // the tables with a candidate that their progress row does not list
+	topics   map[string]bool // of all rows that were scanned
 }
 
+// triage finds the candidates. The progress rows normally list them all. The tables are scanned only for a dead letter
+// that belongs to no listed row: one of a setup or release without that list, or one whose row was deleted.
 type triage struct {
-	*audit // for its topics and hashes; it holds no events
-	tables Tables
-	open   openDeadLetters
-
-	// The current batch.
-	groups map[uint64]*idGroup
-	ids    [][]byte
-	size   int
+	*Redrive
+	meter    meter
+	letters  map[uint64][]deadLetter // by id
+	overflow bool                    // there are further ones, so every row is a candidate
+	sameID   []rowWithID             // rows that have only the id of a dead letter
 }
 
-// idGroup is the dead letters and the rows that have one id. Several tables may have that id.
-type idGroup struct {
-	letters []deadLetter
-	rows    []*candidate
+type rowWithID struct {
+	id  uint64
+	key uint64
+	row Row // without its record
 }
 
-// candidate is a row that has the id of a dead letter.
-type candidate struct {
-	event
-	row     Row // without its record
-	written span
-	since   int64 // its record cannot be older; 0 if no dead letter stands for it
-	trail   *keyTrail
-}
-
-func (c *candidate) closed() bool { return c.found() && !c.trail.unfinished }
-
-// findOpenDeadLetters marks the other ones as closed in the census.
-func findOpenDeadLetters(ctx context.Context, cfg Config, census *census, tables Tables) (openDeadLetters, error) {
-	t := &triage{
-		audit:  newAudit(cfg, scope{redrive: true, census: census}),
-		tables: tables,
-		open:   openDeadLetters{since: math.MaxInt64},
-		groups: map[uint64]*idGroup{},
+func (r *Redrive) findCandidates(ctx context.Context, tables Tables) error {
+	r.candidates = candidates{unlisted: map[string]bool{}, topics: map[string]bool{}}
+	t := &triage{Redrive: r, meter: newMeter(r.cfg.Progress), letters: map[uint64][]deadLetter{}}
+	if err := r.census.readUnhandled(ctx, r.cfg.Kafka, t.addLetter); err != nil {
+		return err
 	}
-	var rec router.Record
-	for _, p := range census.partitions {
-		err := cfg.Kafka.Read(ctx, p.Partition, p.offsets, func(fetched kafkaread.Record) error {
-			t.meter.countRecord()
-			if convert(fetched, &rec); rec.ID() != nil {
-				t.add(t.newDeadLetter(p.Partition, fetched.Offset, &rec), rec.ID())
-			}
-			if t.size < triageBatch {
-				return nil
-			}
-			return t.finishBatch(ctx)
-		})
-		if err != nil {
-			return t.open, err
-		}
+	if err := tables.Listed().Scan(ctx, t.addRow); err != nil {
+		return err
 	}
-	err := t.finishBatch(ctx)
-	return t.open, err
-}
-
-func (t *triage) add(d deadLetter, id []byte) {
-	g := t.groups[d.id]
-	if g == nil {
-		g = &idGroup{}
-		t.groups[d.id] = g
-		t.ids = append(t.ids, bytes.Clone(id))
-	}
-	g.letters = append(g.letters, d)
-	t.size++
-}
-
-func (t *triage) finishBatch(ctx context.Context) error {
-	if t.size == 0 {
+	if !t.needsScan() {
 		return nil
 	}
-	if err := t.findRows(ctx); err != nil {
+	if err := tables.Scan(ctx, t.addRow); err != nil {
 		return err
 	}
-	var doubtful []*candidate
-	for _, g := range t.groups {
-		t.chooseCandidates(g)
-		for _, c := range g.rows {
-			if c.since < t.open.since { // the audit reads the records of the others anyway
-				doubtful = append(doubtful, c)
-			}
+	for _, c := range t.sameID { // the row or the options may have been corrected since
+		if slices.ContainsFunc(t.letters[c.id], func(d deadLetter) bool { return !d.foreign && !r.census.isExact(&d) }) {
+			r.candidates.add(&c.row, c.key)
 		}
 	}
-	slices.SortFunc(doubtful, func(a, b *candidate) int { return cmp.Compare(a.since, b.since) })
-	if err := t.findRecords(ctx, doubtful); err != nil {
-		return err
-	}
-	for _, g := range t.groups {
-		t.decide(g)
-	}
-	clear(t.groups)
-	t.ids, t.size = nil, 0
 	return nil
 }
 
-func (t *triage) findRows(ctx context.Context) error {
-	return t.scanIDs(ctx, t.ids, func(row *Row, e event) {
-		if g := t.groups[e.id]; g != nil {
-			kept := Row{Table: row.Table, Key: bytes.Clone(row.Key), Rank: row.Rank, Created: row.Created}
-			g.rows = append(g.rows, &candidate{event: e, row: kept, written: t.cfg.spanOfRow(row)})
-		}
-	})
-}
-
-func (t *triage) scanIDs(ctx context.Context, ids [][]byte, visit func(*Row, event)) error {
-	source, err := t.tables.WithIDs(ctx, ids)
-	if err != nil {
-		return err
+func (t *triage) addLetter(p kafkaread.Partition, offset int64, rec *router.Record) {
+	t.meter.countRecord()
+	if t.overflow = len(t.letters) >= maxMarks; !t.overflow && rec.ID() != nil {
+		d := t.newDeadLetter(p, offset, rec)
+		t.letters[d.id] = append(t.letters[d.id], d)
 	}
-	return source.Scan(ctx, func(row *Row) error {
-		t.meter.countRow()
-		_, e, err := t.eventOf(ctx, row)
-		if err == nil {
-			visit(row, e)
-		}
-		return err
-	})
 }
 
-// chooseCandidates keeps the rows that the audit could match with one of the dead letters, and says where to look for them.
-func (t *triage) chooseCandidates(g *idGroup) {
-	for i := range g.letters {
-		d := &g.letters[i]
-		matched := t.standsForAny(d, g)
-		for _, c := range g.rows {
-			if (matched || d.foreign) && !t.standsFor(d, &c.event) {
-				continue
+func (t *triage) addRow(row *Row) error {
+	t.meter.countRow()
+	topic := topicName(row)
+	if topic != "" && !t.candidates.topics[topic] {
+		t.candidates.topics[strings.Clone(topic)] = true
+	}
+	id, listed, exact := t.hasher.id(row.idHeader()), row.OpenAt != 0, false
+	for _, d := range t.letters[id] {
+		switch {
+		case t.standsFor(&d, topic, t.deadLetterOf(row)):
+			t.census.setExact(&d)
+			exact = true
+		case listed && !row.Table.SharesIDs:
+			t.census.setOwned(&d)
+		}
+	}
+	switch {
+	case listed || exact || t.overflow:
+		t.candidates.add(row, t.keyOf(row))
+	case len(t.letters[id]) > 0:
+		t.sameID = append(t.sameID, rowWithID{id: id, key: t.keyOf(row), row: Row{Table: row.Table, Key: bytes.Clone(row.Key)}})
+	}
+	return nil
+}
+
+// needsScan counts the dead letters of other relays only in a relay's first redrive, because it may have had their name.
+func (t *triage) needsScan() bool {
+	for _, letters := range t.letters {
+		for _, d := range letters {
+			if !t.census.isOwned(&d) && (!d.foreign || !t.resumed) {
+				return true
 			}
-			since := max(earliest, d.timestamp)
-			// The event may have a record from before the dead letter, if that comes from a resend or belongs to another
-			// row. And a timestamp from a column does not say when the dead letter was written.
-			if d.resent || !matched || t.cfg.EventTime {
-				since = min(since, max(earliest, c.written.first))
-			}
-			c.since = min(since, cmp.Or(c.since, since))
 		}
 	}
-	g.rows = slices.DeleteFunc(g.rows, func(c *candidate) bool { return c.since == 0 })
+	return t.overflow
 }
 
-func (t *triage) standsForAny(d *deadLetter, g *idGroup) bool {
-	return slices.ContainsFunc(g.rows, func(c *candidate) bool { return t.standsFor(d, &c.event) })
-}
-
-// decide treats the rows of one id alike, because the audit could take an open dead letter for that of a closed row.
-func (t *triage) decide(g *idGroup) {
-	if slices.ContainsFunc(g.rows, func(c *candidate) bool { return !c.closed() }) {
-		for _, c := range g.rows {
-			t.open.rows.add(&c.row)
-			t.open.since = min(t.open.since, c.since)
-		}
-		return
+func (c *candidates) add(row *Row, key uint64) {
+	c.keys.add(key)
+	if row.OpenAt == 0 {
+		// The pruner has not kept the later rows of this key. Without a rank and a time, all of the key's rows are
+		// audited, so that a record without a row shows that its row is gone.
+		row = &Row{Table: row.Table, Key: row.Key}
+		c.unlisted[row.Table.Name] = true
 	}
-	// A dead letter that equals no row belongs to a row that was fixed since, unless the relay delivered that row itself.
-	onlyResent := slices.ContainsFunc(g.rows, func(c *candidate) bool { return c.arrival == 0 })
-	for i := range g.letters {
-		d := &g.letters[i]
-		t.census.setClosed(d)
-		if onlyResent || t.standsForAny(d, g) {
-			t.census.setOwned(d)
-		}
-	}
+	c.tables.addWithin(row, maxAuditedKeyBytes)
 }

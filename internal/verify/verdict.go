@@ -21,6 +21,13 @@ const (
 	verdictCount
 )
 
+func (v verdict) delivered() bool { return v == matching || v == differentHeaders || v == stale }
+
+// openDeadLetter reports that a row with this verdict became a dead letter, and was not resent.
+func (v verdict) openDeadLetter(row *Row) bool {
+	return v == deadLettered || (row.OpenAt != 0 && !v.delivered())
+}
+
 // verdictNames are a verdict's result and reason in the report.
 var verdictNames = [verdictCount]struct {
 	result Result
@@ -72,7 +79,7 @@ func (a *audit) judge(ctx context.Context, found findings) error {
 			return err
 		}
 	}
-	if !found.absent && !found.unexplained && !found.suspect && a.census == nil {
+	if !found.absent && !found.unexplained && !found.suspect && a.redrive == nil { // a redrive needs its spilled dead letters matched
 		return nil
 	}
 	if err := a.arrange(ctx, byKey); err != nil {
@@ -91,7 +98,7 @@ func (a *audit) judge(ctx context.Context, found findings) error {
 				a.verdicts.set(int(e.row), v)
 			}
 		}
-		if h.suspect() && h.newest.match.delivered() {
+		if a.redrive == nil && h.suspect() && h.newest.match.delivered() { // a redrive has its keyEnds
 			suspects[h.key] = newSuspect(h)
 		}
 		if len(suspects) < maxSuspects {
@@ -125,10 +132,10 @@ func judgeEvent(t *topic, e *event) verdict {
 		return matching
 	case e.match.delivered():
 		return differentHeaders
-	case e.found():
-		return different
 	case e.deadLettered:
 		return deadLettered
+	case e.found():
+		return different
 	case t.Topic == "":
 		return unroutable
 	case t.blocked:

@@ -152,7 +152,7 @@ func TestPartitionedTableIsPolled(t *testing.T) {
 	late := r.insert(t, "a")
 	again := r.launch(t, "-resend", "true -- all", "-resend.confirm") // without -mode: the progress table knows
 	again.MustEnd(t, 0)
-	if want := `in the order of "position". Rows older than that column`; !strings.Contains(again.Stdout(), want) {
+	if want := "in the order of \"position\".\n"; !strings.Contains(again.Stdout(), want) {
 		t.Errorf("no %q in:\n%s", want, again.Stdout())
 	}
 	for _, id := range r.resent(t, len(rows), r.topics()...) {

@@ -198,17 +198,18 @@ func TestRedriveLeavesOutWhatItCannotSendAndReportsRemovedDeadLetters(t *testing
 	if output := in.run(redrive, 0, "1 delivered"); strings.Contains(output, "removed") {
 		t.Errorf("no dead letter was removed, but the output is:\n%s", output)
 	}
-	if output := in.run(verifyID(misrouted), 0, "resent"); !strings.HasPrefix(output, `id "`+misrouted) || strings.Contains(output, "ONLY IN KAFKA") {
+	if output := in.run(verifyID(misrouted), 0, "resent", "\nOK: "); !strings.HasPrefix(output, `id "`+misrouted) || strings.Contains(output, "ONLY IN KAFKA") {
 		t.Errorf("the answer is not alone:\n%s", output)
 	}
 
-	in.insert("expired", 30_000)
+	expired := in.insert("expired", 30_000)
 	in.deliver()
 	if _, err := admin.DeleteRecords(t.Context(), kadm.Offsets{incidentDeadTopic: ends()[incidentDeadTopic]}); err != nil {
 		t.Fatal(err)
 	}
-	in.run(redrive, 0, "Kafka has removed", "-verify true")
-	in.run("-verify true", exitHuman, "1 missing", "-resend")
+	in.run("-verify true", exitHuman, "1 missing", `not resent: 1 (id "`+expired, "-resend dead-letters")
+	in.run(redrive, 0, "Kafka has removed", "1 delivered")
+	in.run("-verify true", 0, "OK: all")
 
 	const warning = "keeps their rows for"
 	in.MustShell(`sed -i /pruner.retention/d outbox.conf`)

@@ -1,0 +1,62 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// RedriveState is what -resend dead-letters needs of a progress row. Positions is empty without dead letters.
+type RedriveState struct {
+	OpenSet
+	Skipped  string // the part of Closable in which a late row can still appear
+	Bookmark string // state.redriven: how far a redrive has dealt with the dead-letter topic
+	Current  bool   // the relay stores its progress and its dead letters in this row
+	Done     int64
+}
+
+// RedriveStates returns the state of each table, by its OID. The progress table need not exist.
+func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*RedriveState, error) {
+	states := map[uint32]*RedriveState{}
+	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.Migrated || access.Check(ToRead) != nil {
+		return states, err
+	}
+	rows, err := conn.Query(ctx, `SELECT `+openSetSQL+`, (`+deadSQL+` * coalesce(skipped, '{}'))::text, coalesce(state ->> 'redriven', ''), `+currentSQL+`, done
+		FROM `+s.rowsSQL()+` p WHERE NOT `+droppedSQL)
+	if err != nil {
+		return nil, fmt.Errorf("read the open dead letters: %w", err)
+	}
+	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[RedriveState])
+	if err != nil {
+		return nil, fmt.Errorf("read the open dead letters: %w", err)
+	}
+	for _, state := range list {
+		states[state.OID] = state
+	}
+	return states, nil
+}
+
+// CloseDeadLetters removes a state's closable positions, except for some. It keeps the row's version, and so the leader's
+// lease. A position that is no longer skipped stays too: it has a late row that the redrive may not have seen.
+func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, except cursor.Ranges) error {
+	s.Outbox = state.OID
+	rest := fmt.Sprintf("%s - (%s::int8multirange - '%s' - (%s::int8multirange - coalesce(p.skipped, '{}')))",
+		deadSQL, replication.Literal(state.Closable), except.Multirange(), replication.Literal(state.Skipped))
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+withDeadSQL("state", rest)+` WHERE `+s.mineSQL())
+}
+
+// SetRedriveBookmark updates one row at a time, so that it cannot deadlock with the leader. Losing a bookmark is harmless.
+func (s Store) SetRedriveBookmark(ctx context.Context, conn *pgx.Conn, tables []uint32, bookmark string) error {
+	state := `state || jsonb_build_object('redriven', ` + replication.Literal(bookmark) + `::text)`
+	for _, table := range tables {
+		s.Outbox = table
+		if err := s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = `+state+` WHERE `+s.mineSQL()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
