@@ -182,7 +182,7 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 	f.now.ExactlyOnce, f.now.Recent[0].DeadLetter = true, "MESSAGE_TOO_LARGE"
 	f.now.Recent[1].DeadLetter, f.now.Recent[1].Topic = "CLUSTER_AUTHORIZATION_FAILED", "outbox.event."+strings.Repeat("x", 200)
 	f.now.Recent[2].ID = strings.Repeat("f", 64)
-	f.now.DeadLetters = health.DeadLetters{Total: 2, LastAt: now, LastReason: "MESSAGE_TOO_LARGE"}
+	f.now.DeadLetters = health.DeadLetters{Total: 2, Open: new(int64(2)), LastAt: now, LastReason: "MESSAGE_TOO_LARGE"}
 	p := newPage(f)
 	p.samples.take(now.Add(-time.Minute), health.Status{Session: health.Session{State: health.PhaseWaitingForSlot}})
 	p.samples.take(now.Add(-59*time.Second), health.Status{Session: health.Session{State: health.PhaseBackingOff}})
@@ -197,7 +197,7 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 	if tone := browser.Eval[string](t, tab, `document.body.dataset.tone`); tone != string(Wait) {
 		t.Errorf("the headline's tone is %s", tone)
 	}
-	if facts := text(t, tab, "#kafka"); !strings.Contains(facts, "2 since startup") {
+	if facts := text(t, tab, "#kafka"); !strings.Contains(facts, "2 since startup") || !strings.Contains(facts, "Open dead letters") {
 		t.Errorf("the dead letters are not counted in %q", facts)
 	}
 	for selector, want := range map[string]string{
