@@ -1,0 +1,55 @@
+package deadletters_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+// newCrashedRig has a dead letter and an event that are committed in Kafka, but not in PostgreSQL's progress.
+// Restoring the progress row and the slot has the effect of a crash between the two.
+func newCrashedRig(t *testing.T, mode string) (_ *rig, dead int64) {
+	t.Helper()
+	r := newRigWith(t, mode, deployment.Recommended, deployment.Config{Options: []string{"transactional.id=" + kafkatest.UniquePrefix(t) + "relay"}})
+	r.start().Stop(t)
+	r.Exec(`SELECT pg_copy_logical_replication_slot(slot_name, 'saved') FROM pg_replication_slots`)
+	r.Exec(`CREATE TABLE audit.saved AS TABLE outbox_relay`)
+	dead = r.insert(tooLarge)
+	r.start().Stop(t)
+
+	r.Exec(`DELETE FROM outbox_relay; INSERT INTO outbox_relay TABLE audit.saved`)
+	if mode == replication {
+		r.DropSlot()
+		r.Exec(`SELECT pg_copy_logical_replication_slot('saved', 'outbox_relay')`)
+	}
+	r.requireListed()
+	return r, dead
+}
+
+func (r *rig) requireSkipped(relay *proctest.Relay) {
+	r.t.Helper()
+	r.awaitStored()
+	if got := r.metric(relay, "outbox_relay_dead_letters_total"); got != "" {
+		r.t.Errorf("%s dead letters were sent again", got)
+	}
+}
+
+func TestDeadLetterThatItsReceiptSkipsIsOpen(t *testing.T) {
+	inBothModes(t, func(t *testing.T, mode string) {
+		r, dead := newCrashedRig(t, mode)
+		r.requireSkipped(r.start())
+		r.requireListed(dead)
+	})
+}
+
+func TestRelease6ReadsReceiptsThatListDeadLetters(t *testing.T) {
+	inBothModes(t, func(t *testing.T, mode string) {
+		old := release.Relay(t, release.Sixth)
+		r, _ := newCrashedRig(t, mode)
+		r.requireSkipped(proctest.Launch(t, procs.Config{Path: old, Dir: r.Dir, Args: []string{"-config=outbox.conf"}}).Streaming(t))
+	})
+}
