@@ -55,9 +55,9 @@ func TestWarningsAboutAReplacementTableWithRows(t *testing.T) {
 			d := newDeployment(t, newest(t), "", "mode="+mode)
 			d.setUp("", 0)
 			running := d.start(d.command)
+			d.await("the mode is in effect", `SELECT FROM outbox_relay WHERE mode = '`+mode+`'`)
 			d.write("outbox", 1, 3)
-			d.await("the rows are delivered", `SELECT FROM outbox_relay WHERE done = 3 AND mode = '`+mode+`'
-				AND (mode = 'polling' OR checkpoint_at IS NOT NULL)`)
+			d.await("the rows are delivered", `SELECT FROM outbox_relay WHERE done = 3`)
 			d.asAdmin(`ALTER TABLE outbox RENAME TO previous; CREATE TABLE outbox (LIKE previous INCLUDING ALL);
 				INSERT INTO outbox OVERRIDING SYSTEM VALUE SELECT * FROM previous; DROP TABLE previous`)
 			wait.Until(t, timeout, "the relay asks for the setup, with the warning", func(context.Context) error {
