@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -71,5 +72,5 @@ func manualReferences(t *testing.T, version release.Version) []string {
 	if err != nil { // git also fails if nothing matches
 		t.Fatalf("search %s: %v", version, err)
 	}
-	return strings.Fields(string(out))
+	return slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
 }

@@ -67,8 +67,8 @@ type operator struct {
 	pending   []block // not executed yet
 }
 
-// newOperator starts a relay and the application in the setup of docs/production.md. The test fails
-// unless it executes the whole section.
+// newOperator starts a relay and the application in the setup of docs/production.md. It adds exactly-once
+// delivery, so that any duplicate is the work of a procedure. The test fails unless it executes the whole section.
 func newOperator(t *testing.T, s *section, config deployment.Config) *operator {
 	t.Helper()
 	config.Options = append([]string{
