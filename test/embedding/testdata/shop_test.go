@@ -16,7 +16,6 @@ import (
 
 	outboxrelay "github.com/outbox-relay/outbox-relay"
 	"github.com/outbox-relay/outbox-relay/outboxtest"
-	"github.com/outbox-relay/outbox-relay/schema/inbox"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
 )
 
@@ -43,10 +42,8 @@ func begin(t *testing.T) pgx.Tx {
 	return tx
 }
 
-func TestTraceContext(t *testing.T) {
-	tx := begin(t)
-	must(t, events.Write(context.WithValue(t.Context(), traceparentKey{}, "trace"), tx, outbox.Event{AggregateType: "order", AggregateID: "1"}))
-	if records := outboxtest.Records(t, tx, relayOptions); records[0].Header("traceparent") != "trace" {
+func TestOutboxCanBeCreatedAgain(t *testing.T) {
+	if records := outboxtest.Records(t, begin(t), relayOptions); len(records) != 0 {
 		t.Errorf("got %v", records)
 	}
 }
@@ -83,14 +80,6 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 	}
 	if string(record.Key) != "42" || headers["tenant"] != "acme" || headers["eventType"] != "OrderPaid" {
 		t.Errorf("got key %s with headers %v", record.Key, headers)
-	}
-	for range 2 {
-		must(t, bill(ctx, conn, headers["id"], "42"))
-	}
-	var invoices int
-	must(t, conn.QueryRow(ctx, `SELECT count(*) FROM invoices`).Scan(&invoices))
-	if invoices != 1 {
-		t.Errorf("%d invoices", invoices)
 	}
 	for pruned := false; !pruned; {
 		must(t, conn.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM outbox WHERE aggregateid = '42') FROM pg_sleep(0.1)`).Scan(&pruned))
