@@ -19,6 +19,7 @@ func TestDocumentedSQL(t *testing.T) {
 	text, err := os.ReadFile("../../docs/pattern.md")
 	must(t, "read the document", err)
 	tb := newTable(t, schema.DDL+schema.DDLSequence+schema.DDLInbox+`
+		ALTER TABLE outbox ADD COLUMN headers jsonb;
 		CREATE TABLE orders (id text PRIMARY KEY, state text); INSERT INTO orders VALUES ('42', 'placed');
 		CREATE TABLE invoices (order_id text PRIMARY KEY, cents bigint, state text); INSERT INTO invoices VALUES ('42', 0, 'placed')`)
 	r := launch(t, tb.db, tb.db.DSN, tb.brokers, "-table.fields.additional.placement", "sequence:header", "-topic.creation.enable").Streaming(t)
@@ -59,6 +60,13 @@ func (tb *table) testConstraint(t *testing.T) {
 		{`'my order', '1', '', NULL)`, false},
 		{`E'order\n', '1', '', NULL)`, false},
 		{`'order', '', '', NULL)`, false},
+	}
+	const withHeader = `INSERT INTO outbox (id, aggregatetype, aggregateid, type, headers)
+		VALUES (gen_random_uuid(), 'order', '1', '', jsonb_build_object('note', repeat('a', $1)))`
+	for size, accepted := range map[int]bool{1000: true, 1_100_000: false} {
+		if _, err := tb.conn.Exec(wait.Context(t, patience), withHeader, size); (err == nil) != accepted {
+			t.Errorf("a header of %d bytes: %v, want it accepted: %v", size, err, accepted)
+		}
 	}
 	for _, test := range tests {
 		if _, err := tb.conn.Exec(wait.Context(t, patience), insert+test.values); (err == nil) != test.taken {

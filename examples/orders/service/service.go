@@ -30,9 +30,17 @@ type Event struct {
 	Total int64  `json:"total"` // the price now, in cents
 }
 
-// CreateTables creates the service's tables, the outbox among them.
+// CreateTables creates the service's tables. That includes a minimal outbox, unless outbox-relay -setup has created one.
 func CreateTables(ctx context.Context, conn *pgx.Conn) error {
-	if _, err := conn.Exec(ctx, schema.DDL+tables); err != nil {
+	var hasOutbox bool
+	if err := conn.QueryRow(ctx, `SELECT to_regclass('outbox') IS NOT NULL`).Scan(&hasOutbox); err != nil {
+		return fmt.Errorf("look for the outbox: %w", err)
+	}
+	ddl := tables
+	if !hasOutbox {
+		ddl += schema.DDL + `ALTER TABLE outbox ADD COLUMN sequence bigint` // holds the order's version
+	}
+	if _, err := conn.Exec(ctx, ddl); err != nil {
 		return fmt.Errorf("create the tables of the order service: %w", err)
 	}
 	return nil
