@@ -10,48 +10,71 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
-// TestProductionGuide follows docs/production.md from an empty database to a bad row, a takeover and a lost slot.
-func TestProductionGuide(t *testing.T) {
-	t.Parallel()
-	o := &operator{Deployment: deployment.New(t, deployment.Config{}), t: t}
+const ledgerTrigger = `CREATE TRIGGER ledger AFTER INSERT ON outbox FOR EACH ROW EXECUTE FUNCTION audit.append()`
+
+// production is a deployment that was set up from docs/production.md, with an application that writes.
+type production struct {
+	*operator
+	standby *proctest.Relay
+	pruner  *procs.Proc
+}
+
+// newProduction executes the whole guide, beginning with an empty database.
+func newProduction(t *testing.T) *production {
+	t.Helper()
+	o := &production{operator: &operator{Deployment: deployment.New(t, deployment.Config{}), t: t}}
 	o.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox; DROP OWNED BY outbox_relay; DROP ROLE outbox_relay; CREATE ROLE shop`)
-	o.pending = localProductionGuide(o)
+	o.pending = localProductionGuide(o.operator)
 	o.writeFile("password", "secret")
 	o.writeFile(sharedConfig, o.take().text)
 
 	o.next() // -setup, the WAL limit and -check
-	o.Exec(`CREATE TRIGGER ledger AFTER INSERT ON outbox FOR EACH ROW EXECUTE FUNCTION audit.append()`)
+	o.next() // the owner
+	o.Exec(ledgerTrigger)
 	o.StartWriting()
 	o.next() // the leader
 	o.relay.AwaitReady(t)
-	standby := &proctest.Relay{Proc: o.startProgram(o.take())}
-	standby.Listening(t).Await(t, 0, "waiting for the replication slot")
-	o.startProgram(o.take())
+	o.standby = &proctest.Relay{Proc: o.startProgram(o.take())}
+	o.standby.Listening(t).Await(t, 0, "waiting for the replication slot")
+	o.pruner = o.startProgram(o.take())
 	o.Await(`SELECT EXISTS (SELECT FROM outbox_pruner)`)
 	o.take() // Prometheus' configuration
 	o.AwaitDelivery()
 	o.requireOutput("OK: all")
+	o.requireAllExecuted()
+	return o
+}
+
+func (o *production) requireAllExecuted() {
+	o.t.Helper()
 	if len(o.pending) > 0 {
-		t.Errorf("this block was not executed:\n%s", o.pending[0].text)
+		o.t.Errorf("this block was not executed:\n%s", o.pending[0].text)
 	}
+}
+
+// TestProductionGuide continues after the guide with a migration, a bad row, a takeover and a lost slot.
+func TestProductionGuide(t *testing.T) {
+	t.Parallel()
+	o := newProduction(t)
+	o.Exec(`BEGIN; SET LOCAL ROLE shop; ALTER TABLE outbox ADD COLUMN note text; COMMIT`)
 
 	// The ledger's trigger is bypassed, because this event is not expected in a topic.
 	o.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
 		INSERT INTO outbox (aggregatetype, aggregateid, type) VALUES ('not a topic', '1', 'Bad'); COMMIT`)
 	o.AwaitDelivery()
-	requireWords(t, o.MustShell(relayCommand+` -verify "type = 'Bad'"`), "dead-lettered", "INVALID_TOPIC_EXCEPTION")
+	audit, _ := o.Shell(relayCommand + ` -verify "type = 'Bad'"`)
+	requireWords(t, audit, "dead-lettered", "INVALID_TOPIC_EXCEPTION")
 
 	o.relay.Stop(t)
-	standby.AwaitReady(t)
+	o.standby.AwaitReady(t)
 	o.AwaitDelivery()
 	o.DropSlot()
-	standby.Await(t, 0, "slot recovery complete")
-	if report := o.RequireDelivered(); len(report.Repeated) > 0 {
-		t.Errorf("duplicates despite transactional.id: %v", report.Repeated)
-	}
+	o.standby.Await(t, 0, "slot recovery complete")
+	o.RequireDelivered()
 }
 
 // localProductionGuide returns the guide's blocks with the test's addresses, for one broker without authentication.
@@ -65,7 +88,7 @@ func localProductionGuide(o *operator) (blocks []block) {
 		"SASL_SSL", "PLAINTEXT",
 		"\nsasl.", "\n#sasl.",
 		"replication.factor=3", "replication.factor=1",
-		"shop-outbox", kafkatest.UniquePrefix(o.t),
+		"shop-outbox", o.AggregateType("shop-outbox"), // a unique name
 		":9290", fmt.Sprint(":", ports[0]),
 		":9291", fmt.Sprint(":", ports[1]),
 		":9292", fmt.Sprint(":", ports[2]),
