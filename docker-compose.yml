@@ -83,6 +83,7 @@ services:
   setup:
     image: outbox-relay
     build: .
+    pull_policy: build
     command: ["-config=/etc/outbox-relay/outbox.conf", "-setup"]
     environment:
       OUTBOX_RELAY_SETUP_URL: postgres://postgres:demo@postgres:5432/shop?sslmode=disable
@@ -96,6 +97,7 @@ services:
 
   relay:
     image: outbox-relay
+    pull_policy: never # setup builds it
     command: ["-config=/etc/outbox-relay/outbox.conf"]
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
     secrets: [relay_password]
@@ -115,6 +117,7 @@ services:
 
   pruner:
     image: outbox-relay
+    pull_policy: never # setup builds it
     entrypoint: ["/usr/local/bin/outbox-pruner"]
     command: ["-config=/etc/outbox-relay/outbox.conf"]
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
@@ -137,6 +140,7 @@ services:
   polling-setup:
     profiles: [polling]
     image: outbox-relay
+    pull_policy: never # setup builds it
     command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-setup"]
     environment:
       OUTBOX_RELAY_SETUP_URL: postgres://postgres:demo@postgres:5432/shop?sslmode=disable
@@ -151,6 +155,7 @@ services:
   polling:
     profiles: [polling]
     image: outbox-relay
+    pull_policy: never # setup builds it
     command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-route.topic.replacement=outbox.polled"]
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
     secrets: [relay_password]

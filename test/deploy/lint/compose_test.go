@@ -25,6 +25,11 @@ func TestCompose(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", files, err)
 		}
+		for name, service := range project.AllServices() {
+			if service.Image == "outbox-relay" && service.PullPolicy != types.PullPolicyNever && service.PullPolicy != types.PullPolicyBuild {
+				t.Errorf("%s would pull an image that is only built locally", name)
+			}
+		}
 		var paths []string
 		for _, service := range project.Services {
 			for _, v := range service.Volumes {
