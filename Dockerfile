@@ -32,8 +32,9 @@ COPY --from=build /out/licenses /usr/share/doc/outbox-relay/licenses
 USER 65532:65532
 EXPOSE 9290
 
-# Neither program writes a file: run it with a read-only root file system. SIGTERM makes it drain, confirm and exit;
-# give it more time than -shutdown.timeout (20 s): docker run --read-only --stop-timeout 30.
+# Run it with a read-only root file system. Only a large -verify writes a file, for which it needs a volume at /tmp.
+# SIGTERM makes the relay drain, confirm and exit; give it more time than -shutdown.timeout (20 s):
+# docker run --read-only --stop-timeout 30.
 STOPSIGNAL SIGTERM
 
 # Healthy means that events flow. The check reads the container's environment, not the arguments of the relay's

@@ -234,8 +234,8 @@ serviceMonitor: {enabled: true}
 prometheusRule: {enabled: true, labels: *team}
 podLabels: *team
 priorityClassName: high
-extraVolumes: [{name: ca, configMap: {name: ca}}]
-extraVolumeMounts: [{name: ca, mountPath: /etc/ca}]
+extraVolumes: [{name: ca, configMap: {name: ca}}, {name: tmp, emptyDir: {}}]
+extraVolumeMounts: [{name: ca, mountPath: /etc/ca}, {name: tmp, mountPath: /tmp}] # so the chart must not add its own
 podSecurityContext: {runAsUser: null, runAsGroup: 0, fsGroup: 7}
 securityContext: {readOnlyRootFilesystem: false}
 topologySpreadConstraints: [{topologyKey: zone}]

@@ -68,7 +68,11 @@ func TestLoginWithoutPassword(t *testing.T) {
 	m := renderValues(t, `{relaySecret: "", setup: {enabled: true}, pruner: {enabled: true, secret: "", options: {database.user: p}}}`)
 	for _, pod := range m.pods() {
 		config := m.file(t, pod, configPath)
-		if len(pod.Spec.Volumes) != 1 || len(pod.Spec.Containers[0].VolumeMounts) != 1 || strings.Contains(config, "/run/secrets") {
+		want := 1 // the configuration
+		if pod.Spec.Containers[0].Name == "outbox-relay" {
+			want++ // /tmp
+		}
+		if len(pod.Spec.Volumes) != want || len(pod.Spec.Containers[0].VolumeMounts) != want || strings.Contains(config, "/run/secrets") {
 			t.Errorf("%s has the volumes %v and the options\n%s", pod.Spec.Containers[0].Name, pod.Spec.Volumes, config)
 		}
 	}
@@ -136,6 +140,42 @@ func TestNamesFitAnyRelease(t *testing.T) {
 				t.Errorf("a release name of %d characters gives %s", length, object.name)
 			}
 			names = append(names, object.name)
+		}
+	}
+}
+
+const evictableVolumes = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+
+func TestRelayHasATemporaryDirectory(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		manifests *manifests
+		evictable string // besides the temporary directory
+	}{
+		"manifests":      {manifests: decode(t, kustomizedAt(t, root+"/deploy/kubernetes"))},
+		"chart":          {manifests: renderValues(t, "{}")},
+		"null values":    {manifests: renderValues(t, "{extraVolumeMounts: null, podAnnotations: null}")},
+		"own annotation": {manifests: renderValues(t, "podAnnotations: {"+evictableVolumes+": cache}"), evictable: "cache,"},
+	} {
+		pod := test.manifests.deployment.Spec.Template
+		volume := mounted(t, pod.Spec, "/tmp/file")
+		if volume.EmptyDir == nil || pod.Annotations[evictableVolumes] != test.evictable+volume.Name {
+			t.Errorf("%s: /tmp is %v, and the evictable volumes are %q", name, volume, pod.Annotations[evictableVolumes])
+		}
+	}
+}
+
+func TestValuesKeepTheirOwnTemporaryDirectory(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/tmp", "/tmp/"} {
+		values := "{extraVolumes: [{name: tmp, emptyDir: {}}], extraVolumeMounts: [{name: tmp, mountPath: " + path + "}]}"
+		pod := renderValues(t, values).deployment.Spec.Template.Spec
+		var names []string
+		for _, mount := range pod.Containers[0].VolumeMounts {
+			names = append(names, mount.Name)
+		}
+		if !slices.Equal(names, []string{"config", "secrets", "tmp"}) || len(pod.Volumes) != len(names) {
+			t.Errorf("%s: the mounts are %q, and the volumes %v", path, names, pod.Volumes)
 		}
 	}
 }
