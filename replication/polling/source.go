@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
@@ -26,6 +28,8 @@ import (
 // with each row: the order in which rows become visible is not that of their columns.
 // A row's own position names it, in the place of its transaction's.
 type Source struct {
+	recorder streamwatch.Recorder // nil unless the Handler is one
+
 	cfg      Config
 	store    progress.Store
 	report   Reporter
@@ -161,6 +165,7 @@ func (s *Source) heard() {
 func (s *Source) Run(ctx, stop context.Context, h replication.Handler) error {
 	ctx, cancel := pinnedsql.UntilReplaceable(ctx, s.cfg.Dial)
 	defer cancel()
+	s.recorder, _ = h.(streamwatch.Recorder)
 	s.tickedAt = time.Now() // the Handler takes a tick for a sign that reading works
 	err := because(ctx, s.run(ctx, stop, h))
 	if err != nil && replication.Reason(err) == pinnedsql.ReasonChanged {
@@ -250,6 +255,9 @@ func (s *Source) tick(ctx context.Context, h replication.Handler) error {
 	if err := s.keep(ctx); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(s.outboxes, func(o *outbox) bool { return o.unwritten }) {
+		s.reportRecorded()
+	}
 	if time.Since(s.tickedAt) < tickEvery {
 		return nil
 	}
@@ -295,7 +303,15 @@ func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 	for _, o := range s.outboxes {
 		s.store.Committed(&o.stored)
 	}
+	s.reportRecorded()
 	return nil
+}
+
+// reportRecorded must be called only while every settled step is stored.
+func (s *Source) reportRecorded() {
+	if s.recorder != nil {
+		s.recorder.Recorded(s.journal.settled)
+	}
 }
 
 func (s *Source) endLease(ctx context.Context) error {

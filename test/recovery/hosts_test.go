@@ -30,10 +30,10 @@ func inBothModes(t *testing.T, test func(t *testing.T, d *deployment.Deployment,
 }
 
 // relayBehindProxy starts a relay with its own path to PostgreSQL.
-func relayBehindProxy(t *testing.T, d *deployment.Deployment) (*proctest.Relay, *faultproxy.Proxy) {
+func relayBehindProxy(t *testing.T, d *deployment.Deployment, args ...string) (*proctest.Relay, *faultproxy.Proxy) {
 	t.Helper()
 	proxy := faultproxy.New(t, fmt.Sprintf("127.0.0.1:%d", d.Server.Port()))
-	return d.Relay("-database.url", "postgres://outbox_relay@"+proxy.Addr()+"/postgres?sslmode=disable").Listening(t), proxy
+	return d.Relay(append(args, "-database.url", "postgres://outbox_relay@"+proxy.Addr()+"/postgres?sslmode=disable")...).Listening(t), proxy
 }
 
 // awaitMode waits until a first start is over. In replication mode, it begins with polling.

@@ -1,8 +1,10 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -11,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -33,6 +36,7 @@ type history struct {
 
 	failures    int  // since a session last made progress
 	undelivered int  // events that were read, and that no later session has taken over
+	unrecorded  bool // events were delivered, and PostgreSQL may not have stored that
 	opened      bool // the latest attempt got as far as a session
 	hadSession  bool // as the leader or as a standby
 	established bool // the configuration has worked once
@@ -56,7 +60,7 @@ const standbySettleTime = 2 * time.Second
 
 // standby records that another relay is responsible for all events now.
 func (h *history) standby(pid int32, name string) {
-	h.hadSession, h.established, h.undelivered = true, true, 0
+	h.hadSession, h.established, h.undelivered, h.unrecorded = true, true, 0, false
 	h.monitor.Standby(pid, name)
 	if h.standbySince.IsZero() {
 		h.standbySince = time.Now()
@@ -77,9 +81,21 @@ func (h *history) progressed() {
 func (h *history) sessionEnded(kind source.Kind, result sessionResult, err error) {
 	h.hadSession, h.opened, h.standbySince = true, true, time.Time{}
 	h.undelivered = max(h.undelivered-result.acked, result.unacked)
+	if kind != source.KindSnapshot {
+		h.unrecorded = (h.unrecorded || result.acked > 0) && !result.recorded
+	}
 	// A snapshot can open and still fail on its configuration, such as snapshot.where.
 	readRows := result.acked+result.unacked > 0 && replication.ClassOf(err) == replication.Transient
 	h.established = h.established || kind != source.KindSnapshot || readRows
+}
+
+// shutdownError returns the result of a requested shutdown, given that of the last attempt.
+func (h *history) shutdownError(last error) error {
+	if err := shutdownError(h.undelivered, last); err != nil || !h.unrecorded {
+		return err
+	}
+	cause := cmp.Or(last, errors.New("the progress was not stored"))
+	return daemon.Unconfirmed(fmt.Errorf("%w: %w", source.ErrUnconfirmed, cause))
 }
 
 // nextDelay counts a failure and returns the time until the next attempt.

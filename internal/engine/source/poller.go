@@ -35,6 +35,7 @@ type poller struct {
 
 	consumer   Consumer
 	handedOver bool
+	recorded   recordedPosition
 }
 
 func (p *poller) Info() Info {
@@ -60,7 +61,7 @@ func (p *poller) Run(ctx, stop context.Context, c Consumer) error {
 	if p.action != Poll {
 		defer background(stop, p.switchToReplication)()
 	}
-	err := p.Source.Run(ctx, stop, c.Handler)
+	err := p.Source.Run(ctx, stop, recordedHandler{c.Handler, &p.recorded})
 	p.handedOver = stop.Err() == nil
 	return err
 }

@@ -153,6 +153,19 @@ func (l *ledger) putBack(table uint32, b *batch) {
 	into.unnumbered, into.belowOne = max(into.unnumbered, b.unnumbered), into.belowOne || b.belowOne
 }
 
+// waitingTables returns the tables with acknowledged positions that were not taken.
+func (l *ledger) waitingTables() map[uint32]bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	tables := make(map[uint32]bool)
+	for table, b := range l.acked {
+		if len(b.positions)+len(b.replayed) > 0 {
+			tables[table] = true
+		}
+	}
+	return tables
+}
+
 // allow lets the slot be confirmed up to limit, past the rows that were taken.
 func (l *ledger) allow(limit pglogrepl.LSN) {
 	l.mu.Lock()

@@ -213,6 +213,22 @@ func (s *Session) WasPolled(rel *schema.Relation, values []schema.Datum, commit 
 // Confirmable returns how far the slot may be confirmed when the stream is acknowledged up to acked.
 func (s *Session) Confirmable(acked pglogrepl.LSN) pglogrepl.LSN { return s.ledger.confirmable(acked) }
 
+// HasUnstoredRows reports that acknowledged rows are missing from a stored checkpoint, as when their table
+// was locked. Another process would take them for rows that the stream did not carry, and send them again.
+// It is false for a nil Session.
+func (s *Session) HasUnstoredRows() bool {
+	if s == nil || !s.cfg.Recover {
+		return false
+	}
+	waiting := s.ledger.waitingTables()
+	for oid, t := range s.tables {
+		if t.based && !t.dropped && (len(t.unsaved) > 0 || waiting[oid]) {
+			return true
+		}
+	}
+	return !s.claimed && s.checkpointed && len(waiting) > 0
+}
+
 // lockTimeout keeps a transaction from waiting for long behind DDL, or behind a leader that has vanished.
 const lockTimeout = 2 * time.Second
 

@@ -1,0 +1,70 @@
+package recovery_test
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+)
+
+func loseSession(t *testing.T, relay *proctest.Relay, path *faultproxy.Proxy, mode string) {
+	t.Helper()
+	mark := relay.Mark()
+	path.Refuse(true)
+	path.Cut(faultproxy.RST)
+	relay.Await(t, mark, mode+" session lost, connecting again")
+}
+
+// deliverUnrecorded lets Kafka acknowledge events only once nothing reaches PostgreSQL any more.
+func deliverUnrecorded(t *testing.T, d *deployment.Deployment, relay *proctest.Relay, path *faultproxy.Proxy) {
+	t.Helper()
+	d.SetKafkaDown(true)
+	d.Exec(d.InsertSQL())
+	relay.AwaitUnacked(t, len(d.Committed()))
+	path.Set(faultproxy.ToServer, faultproxy.Faults{Stall: true})
+	d.SetKafkaDown(false)
+	d.AwaitDelivery()
+}
+
+func TestStopAfterALostConfirmationAnnouncesDuplicates(t *testing.T) {
+	inBothModes(t, func(t *testing.T, d *deployment.Deployment, mode string) {
+		relay, path := relayBehindProxy(t, d, "-lease.duration", "1m")
+		awaitMode(t, relay, mode)
+		deliverUnrecorded(t, d, relay, path)
+		loseSession(t, relay, path, mode)
+		relay.Send(t, syscall.SIGTERM)
+		relay.MustEnd(t, 4, "sent again")
+	})
+}
+
+func TestStopWithoutPostgreSQLIsGracefulIfEverythingIsRecorded(t *testing.T) {
+	inBothModes(t, func(t *testing.T, d *deployment.Deployment, mode string) {
+		relay, path := relayBehindProxy(t, d)
+		awaitMode(t, relay, mode)
+		d.Exec(d.InsertSQL())
+		d.AwaitDelivery()
+		d.Await(`SELECT done = (SELECT max(position) FROM outbox) FROM outbox_relay`)
+		for range 4 { // further writes show that the relay has seen the result of that one
+			d.Exec(`SELECT pg_logical_emit_message(true, 'unrelated', '')`)
+			d.Await(`SELECT xmin::text <> $1 FROM outbox_relay`, deployment.Query[string](d, `SELECT xmin::text FROM outbox_relay`))
+		}
+		loseSession(t, relay, path, mode)
+		relay.Stop(t)
+	})
+}
+
+// The slot is confirmed past rows that the checkpoint could not store, so the next start recovers them.
+func TestStopWithAnOutdatedCheckpointAnnouncesDuplicates(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
+	relay := d.Relay().Listening(t)
+	awaitMode(t, relay, "replication")
+	d.Await(`SELECT checkpoint_at IS NOT NULL FROM outbox_relay`)
+	d.Exec(`ALTER TABLE outbox_relay ADD CONSTRAINT stuck CHECK (done = 0)`)
+	d.Exec(d.InsertSQL())
+	d.AwaitDelivery()
+	relay.Send(t, syscall.SIGTERM)
+	relay.MustEnd(t, 4, "sent again")
+}
