@@ -45,6 +45,7 @@ func quickSteps() []step {
 func slowSteps() []step {
 	steps := []step{
 		{name: "Debezium", run: find(debezium.Fetch)},
+		{name: "an older Debezium", run: find(debezium.FetchOld)},
 		{name: "pg_upgrade and pg_dump", run: completePostgres},
 		{name: "Helm", run: find(helm.Build)},
 		{
