@@ -47,7 +47,8 @@ type behavior struct {
 	backlog []int             // the delivered events that were written before the relay started
 	pruned  []string          // outboxes
 	logins  map[step][]string // each role, and whether it used TLS
-	// repaired reports that the last -setup has changed a database in which not every outbox was delivered.
+	// repaired reports that the last -setup has changed a database in which not every outbox was delivered,
+	// or that the same programs would behave differently at their next start for another reason.
 	repaired bool
 
 	relayOutput  string
@@ -110,11 +111,18 @@ func (s *script) install(want *behavior) behavior {
 		return s.operate(want)
 	}
 	first := s.setupAs(cmp.Or(s.admin, "postgres"))
+	if want != nil && first.code != 0 { // nothing else is compared then
+		return behavior{setups: map[step]exit{firstSetup: first}}
+	}
 	if s.deployment.afterSetup != nil {
 		s.deployment.afterSetup(s.world)
 	}
 	b := s.operate(want)
 	b.setups[firstSetup] = first
+	// Release 6 streams a joining table with an unusable position only until its next restart.
+	if len(b.records) == len(s.tables) && strings.Contains(first.output, "may wait until its position is repaired") {
+		b.repaired = true
+	}
 	return b
 }
 
