@@ -108,6 +108,12 @@ func (tr *trial) heal() {
 	tr.nft("flush chain TABLE triggers\nflush set TABLE cut")
 }
 
+// healExcept is heal, but keeps a host cut off from one peer.
+func (tr *trial) healExcept(h *host, peer address) {
+	tr.t.Helper()
+	tr.nft(fmt.Sprintf("flush set TABLE cut\nadd element TABLE cut { %[1]s . %[2]s, %[2]s . %[1]s }", h.addr, peer))
+}
+
 // awaitKernelSilent waits until the host's kernel has nothing left to retransmit to the brokers, not even for closed sockets.
 func (tr *trial) awaitKernelSilent(h *host) {
 	tr.t.Helper()

@@ -32,6 +32,9 @@ var brokerCount = flag.Int("brokers", 3, "number of Kafka brokers: 3, or 1 for a
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if *sidecarTarget != "" {
+		os.Exit(runSidecar(*sidecarTarget))
+	}
 	if os.Getenv(envEnable) != "" {
 		if err := isolate(); errors.Is(err, errUnsupported) {
 			fmt.Println("skipping all partition tests:", err)

@@ -75,6 +75,7 @@ type trial struct {
 	t           *testing.T
 	lab         *lab
 	table       string    // of the firewall
+	sidecars    bool      // each relay reaches PostgreSQL through a proxy on its own host
 	cutAt       time.Time // zero before the fault
 	writers     *load.Load
 	stopWriting func()
@@ -141,7 +142,11 @@ func (tr *trial) startRelay(args ...string) *program {
 	if tr.transactions {
 		args = append(args, "-transactional.id", tr.AggregateType("relay"))
 	}
-	return tr.launch(tr.newHost(), procs.RelayPackage, args...)
+	h := tr.newHost()
+	if tr.sidecars {
+		args = append(args, "-database.url", tr.startSidecar(h))
+	}
+	return tr.launch(h, procs.RelayPackage, args...)
 }
 
 // startPruner waits for nothing.
@@ -151,9 +156,9 @@ func (tr *trial) startPruner(h *host, args ...string) *program {
 }
 
 // startLeader starts the first relay and the writers, and waits until events flow.
-func (tr *trial) startLeader() *program {
+func (tr *trial) startLeader(args ...string) *program {
 	tr.t.Helper()
-	leader := tr.startRelay()
+	leader := tr.startRelay(args...)
 	if !tr.polling { // a first start polls until it has its slot
 		_, err := leader.WaitLog(tr.Context(), 0, procs.Contains(`"confirmed_lsn"`))
 		tr.must(err)
