@@ -47,7 +47,7 @@ func whileDown(do action) action {
 	return func(ctx context.Context, r *round, f fault) error {
 		for _, one := range r.relays() {
 			var err error
-			if f.lot%2 == 0 {
+			if f.kills() {
 				err = one.kill()
 			} else {
 				_, err = one.stop(context.WithoutCancel(ctx))

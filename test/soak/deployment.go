@@ -23,19 +23,30 @@ type deployment struct {
 	numericIDs  bool          // each table numbers its events from 1
 	format      format
 	deadLetters bool // some events have an invalid topic name, and the relays a dead-letter topic
+
+	// These apply to rounds with redrives.
+	oversizedEvery    int    // one event in so many becomes a dead letter
+	secondMode        string // of the second relay; "" if there is none
+	deadLettersExpire bool   // Kafka removes them before the last redrive
 }
 
 const createPrunerState = `CREATE TABLE outbox_pruner (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())`
 
 // drawActions draws one or two actions, and in half of the rounds one of the other faults.
 func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
-	actions := where(kinds, func(k *kind) bool { return k.action })
-	p.addFault(r, actions)
+	p.addFault(r, where(kinds, func(k *kind) bool { return k.action }))
+	p.drawDeployment(r, kinds)
+}
+
+// drawDeployment completes a plan that has its first action.
+func (p *plan) drawDeployment(r *rand.Rand, kinds []*kind) {
 	possible := slices.DeleteFunc(slices.Clone(layouts), func(l layout) bool { return !p.faults[0].kind.fitsLayout(l) })
 	d := &deployment{layout: possible[r.IntN(len(possible))], recover: r.IntN(2) == 0, retention: time.Duration(r.IntN(2)) * time.Second}
 	d.tenants, d.numericIDs = r.IntN(mostTenants+1), r.IntN(2) == 0
 	d.format, d.deadLetters = formats[r.IntN(len(formats))], r.IntN(3) == 0
-	p.addFault(r, where(actions, func(k *kind) bool { return k.fitsLayout(d.layout) }))
+	if actions := where(kinds, func(k *kind) bool { return k.action && k.fitsLayout(d.layout) }); len(actions) > 0 {
+		p.addFault(r, actions)
+	}
 	if others := where(kinds, func(k *kind) bool { return !k.action && !k.alone }); r.IntN(2) == 0 && len(others) > 0 {
 		p.addFault(r, others)
 	}
@@ -45,7 +56,7 @@ func (p *plan) drawActions(r *rand.Rand, kinds []*kind) {
 	if p.has(func(k *kind) bool { return k.tenants }) {
 		d.tenants, d.recover = max(d.tenants, 1), true
 	}
-	if d.recover = d.recover || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
+	if d.recover = d.recover || p.needsCheckpoint() || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
 		p.options = append(p.options, "-slot.recover")
 	}
 	p.load.RowsPerSecond /= 2 // the ledger doubles the writes
@@ -72,6 +83,15 @@ func (d *deployment) String() string {
 	if d.deadLetters {
 		text += ", dead letters"
 	}
+	if d.oversizedEvery > 0 {
+		text += fmt.Sprintf(", one event in %d too large", d.oversizedEvery)
+	}
+	if d.deadLettersExpire {
+		text += ", expiring dead letters"
+	}
+	if d.secondMode != "" {
+		text += ", a second relay in " + d.secondMode + " mode"
+	}
 	return text
 }
 
@@ -79,31 +99,44 @@ func (d *deployment) String() string {
 func (r *round) prepareDeployment(ctx context.Context) error {
 	d := r.plan.deployment
 	err := r.transaction(ctx, append(d.createTables(), createPrunerState, d.createPublication())...)
+	if err == nil && d.oversizedEvery > 0 {
+		err = r.transaction(ctx, d.oversizeEventsSQL())
+	}
 	if err == nil && !r.plan.polling {
 		err = r.exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, r.name)
 	}
 	if err == nil && (r.plan.polling || d.recover) {
-		err = r.setUpProgress(ctx)
+		err = r.setUpProgress(ctx, r.name)
 	}
 	return err
 }
 
 // setUpProgress runs the relay's setup SQL. It is retried because it gives up on a lock after two seconds.
-func (r *round) setUpProgress(ctx context.Context) error {
+func (r *round) setUpProgress(ctx context.Context, slotName string) error {
 	options := []string{
 		"-database.user", relayRole, "-database.password.file", r.stand.passwordFile(), "-database.url", r.stand.postgres.DSN(r.name),
 		"-table.include.list", r.plan.deployment.tableList(),
 	}
 	return r.withConn(ctx, func(*pgx.Conn) error {
-		return procs.SetUpPolling(ctx, r.stand.relay, r.stand.postgres.DSN(r.name), r.name, options...)
+		return procs.SetUpPolling(ctx, r.stand.relay, r.stand.postgres.DSN(r.name), slotName, options...)
 	})
 }
 
-// startDeployment adds the standby and the pruner to a running relay.
+// startDeployment adds the standby, any second relay and the pruner to a running relay.
 func (r *round) startDeployment(ctx context.Context) (err error) {
 	d := r.plan.deployment
 	if err := r.standby.start(); err != nil {
 		return err
+	}
+	if r.plan.redrives() {
+		if err := r.addOutput(ctx, r.relay, r.consumer, commonDeadLetters); err != nil {
+			return err
+		}
+	}
+	if d.secondMode != "" {
+		if err := r.startSecondRelay(ctx); err != nil {
+			return err
+		}
 	}
 	switch {
 	case d.recover:

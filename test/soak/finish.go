@@ -25,6 +25,15 @@ const (
 
 // finish demands that all is well once the faults are over, and judges the records.
 func (r *round) finish(ctx context.Context) {
+	if r.plan.redrives() {
+		if err := r.lastRedrive(ctx); err != nil {
+			r.fail("%v", err)
+			r.report = judge.Judge(r.committed(ctx), r.consumer.Records())
+			r.outputs[0].allowForRedrives(&r.report, r.committed(ctx))
+			r.describeMissing(ctx)
+			return
+		}
+	}
 	rows := r.committed(ctx)
 	r.note("faults are over, %d rows are committed", len(rows))
 	if r.plan.deployment != nil {
@@ -38,11 +47,17 @@ func (r *round) finish(ctx context.Context) {
 		}
 	}
 	r.mustArrive(ctx, rows)
+	if r.plan.draws(batchJob) {
+		r.mustRecordBatch(ctx)
+	}
 	r.mustConfirm(ctx)
 	r.mustBeReady(ctx)
 	r.mustStop(ctx)
 	r.mustNotRepeat(ctx)
 	r.judge(ctx)
+	if r.plan.redrives() {
+		r.mustPruneRedriven(ctx)
+	}
 	if n := r.report.Repeats(); n > 0 && r.plan.gentle() && !r.unconfirmed.Load() && r.recoveries == 0 {
 		r.fail("%d records were sent again though nothing broke", n)
 	}
@@ -54,11 +69,11 @@ func (r *round) finish(ctx context.Context) {
 	}
 }
 
-// exactlyOnce reports whether duplicates are forbidden. Two of the documented exceptions occur here:
-// snapshots, and a replaced table whose progress row the operator had to set up.
+// exactlyOnce reports whether duplicates are forbidden. Three of the documented exceptions occur here:
+// snapshots, a replaced table whose progress row the operator had to set up, and a new header after a crash.
 func (r *round) exactlyOnce() bool {
 	replaced := r.interventions > 0 && r.plan.has(func(k *kind) bool { return k.replaces })
-	return r.plan.transactional && r.plan.before == 0 && !replaced
+	return r.plan.transactional && r.plan.before == 0 && !replaced && !r.replaysWithAddedHeader()
 }
 
 func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }
@@ -246,6 +261,12 @@ func (r *round) judge(ctx context.Context) {
 	}
 	if r.plan.deployment != nil {
 		r.judgeDeployment(ctx)
+	}
+	if r.plan.redrives() {
+		r.repairs = r.outputs[0].allowForRedrives(&r.report, rows)
+	}
+	if r.secondConsumer != nil {
+		r.judgeSecondRelay(ctx, rows)
 	}
 	if r.hiding != nil {
 		r.judgeHidden(ctx, rows, records)

@@ -19,6 +19,9 @@ type kind struct {
 	alone  bool // not combined with actions: it is slow, or handles the relays as if there were only one
 	busy   bool // the database is only slow or full; drawn with no other kind
 
+	scenario bool // see scenarioKinds
+	redrives bool // the round has dead letters that must be resent
+
 	synchronous bool // the writers' commits must wait for the WAL
 
 	action    bool     // done by an administrator or an application; the round has a deployment
@@ -35,7 +38,7 @@ type kind struct {
 }
 
 func allKinds() []*kind {
-	actions := slices.Concat(sequenceKinds(), schemaKinds(), settingsKinds(), slotKinds(), bypassKinds(), tenantKinds())
+	actions := slices.Concat(sequenceKinds(), schemaKinds(), settingsKinds(), slotKinds(), bypassKinds(), tenantKinds(), scenarioKinds())
 	for _, k := range actions {
 		k.action = true
 		if slices.Equal(k.uses, table) { // its statements cannot be repeated after a crash

@@ -30,6 +30,9 @@ func (r *round) keep() error {
 	for i, proc := range r.standby.all() {
 		files[fmt.Sprintf("standby-%d.log", i)] = proc.Tail(10_000)
 	}
+	for i, proc := range r.second.all() {
+		files[fmt.Sprintf("second-%d.log", i)] = proc.Tail(10_000)
+	}
 	if r.pruner != nil {
 		files["pruner.log"] = r.pruner.Tail(10_000)
 	}

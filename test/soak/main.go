@@ -10,6 +10,10 @@
 // These rounds also draw the tables, their ids and the record format. In every round, each key must end on its newest event,
 // and -verify must agree with the judge. With -transactional.id, a read_committed consumer must see no duplicate.
 //
+// About one round in six has a scenario instead: a batch job with scattered positions, a column that is added together with its
+// option, or dead letters and redrives, mostly beside a second relay that the pruner does not list. In the last, each committed event
+// must be in each relay's topic or still in the table at every check, and after a last redrive each key must end on its newest event.
+//
 // A round that fails is repeated by -rounds 1 -seed with the seed that was printed for it: the load's shape, the faults
 // and their times are the same then. It exits with 1 if anything was not as it must be.
 package main

@@ -61,7 +61,7 @@ func (r *round) settle(ctx context.Context, rows []judge.Committed) error {
 		}
 	}
 	if code, err := r.standby.stop(ctx); err != nil || code != 0 {
-		return fmt.Errorf("SIGTERM to the second relay: exit code %d, %v; last lines:\n%s", code, err, r.standby.current().Tail(10))
+		return fmt.Errorf("SIGTERM to the standby: exit code %d, %v; last lines:\n%s", code, err, r.standby.current().Tail(10))
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (r *round) checkMode(ctx context.Context) error {
 		if exists, err := hasProgressTable(ctx, conn); !exists {
 			return err
 		}
-		return conn.QueryRow(ctx, `SELECT max(mode) FROM outbox_relay`).Scan(&mode)
+		return conn.QueryRow(ctx, `SELECT max(mode) FROM outbox_relay WHERE name <> $1`, r.secondName()).Scan(&mode)
 	})
 	if err == nil && mode != r.mode() {
 		err = fmt.Errorf("the recorded mode is still %s", mode)

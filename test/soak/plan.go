@@ -43,6 +43,9 @@ func (f fault) String() string {
 	return fmt.Sprintf("%s@%d+%dms", f.kind.name, f.at.Milliseconds(), f.lasts.Milliseconds())
 }
 
+// kills reports whether a fault that takes relays down uses SIGKILL.
+func (f fault) kills() bool { return f.lot%2 == 0 }
+
 const (
 	longShare = 0.015 // of rounds that have one long fault
 	longFault = 13 * time.Second
@@ -55,6 +58,11 @@ func draw(seed uint64, kinds []*kind, mode string) plan {
 	p.drawLoad(r)
 	p.drawOptions(r)
 	kinds = p.drawSource(r, kinds, mode)
+	scenarios := where(kinds, func(k *kind) bool { return k.scenario })
+	if kinds = where(kinds, func(k *kind) bool { return !k.scenario }); len(scenarios) > 0 && (len(kinds) == 0 || drawsScenario(seed)) {
+		p.drawScenario(r, scenarios, where(kinds, func(k *kind) bool { return !k.busy }))
+		return p
+	}
 	busy := where(kinds, func(k *kind) bool { return k.busy })
 	if kinds = where(kinds, func(k *kind) bool { return !k.busy }); len(busy) > 0 && (len(kinds) == 0 || drawsBusy(seed)) {
 		p.drawBusy(r, busy)

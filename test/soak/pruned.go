@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,12 +17,7 @@ import (
 func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed) error {
 	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
 	defer cancel()
-	once, err := r.launchPruner("-once", "-confirm.timeout", "0s", "-retention", "0s")
-	if err != nil {
-		return err
-	}
-	_, err = once.Wait(ctx)
-	if err := errors.Join(err, once.Close()); err != nil {
+	if err := r.pruneOnce(ctx, 0); err != nil {
 		return err
 	}
 	kept, err := r.remainingIDs(ctx)
@@ -35,6 +31,18 @@ func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed)
 		return fmt.Errorf("%d undelivered rows are no longer in the table: %w", len(r.consumer.Missing(deleted)), err)
 	}
 	return nil
+}
+
+// pruneOnce runs a pass without a retention. The pass itself may fail, because the relays or the server may be down.
+func (r *round) pruneOnce(ctx context.Context, confirmWithin time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
+	defer cancel()
+	once, err := r.launchPruner("-once", "-confirm.timeout", confirmWithin.String(), "-retention", "0s")
+	if err != nil {
+		return err
+	}
+	_, err = once.Wait(ctx)
+	return errors.Join(err, once.Close())
 }
 
 // remainingIDs returns the ids in the outbox tables, including an added one, and in the predecessor of public.outbox after a swap.

@@ -31,13 +31,20 @@ var formats = []format{plainFormat, plainFormat, envelopeFormat, avroFormat}
 // recordOptions are the relays' options for the deployment's format and dead letters.
 func (r *round) recordOptions() (options []string) {
 	d := r.plan.deployment
+	var placements []string
 	switch d.format {
 	case envelopeFormat:
-		options = []string{"-value.converter", "json", "-table.fields.additional.placement", "type:envelope"}
+		options, placements = []string{"-value.converter", "json"}, []string{"type:envelope"}
 	case avroFormat:
 		options = []string{"-value.converter", "avro", "-value.converter.schema.registry.url", r.stand.registry.URL()}
 	}
-	if d.deadLetters {
+	if r.sendsAddedColumn.Load() {
+		placements = append(placements, addedColumn+":header")
+	}
+	if placements != nil {
+		options = append(options, "-table.fields.additional.placement", strings.Join(placements, ","))
+	}
+	if d.deadLetters || r.plan.redrives() {
 		options = append(options, "-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", r.deadLetterTopic())
 	}
 	return options
@@ -70,7 +77,9 @@ func (r *round) adjust(kept *judge.Record, record *kgo.Record) {
 	if d == nil {
 		return
 	}
+	kept.Topic = strings.TrimPrefix(kept.Topic, secondPrefix)
 	kept.ID = eventID(kept.Topic, kept.ID)
+	r.checkAddedHeader(kept.ID, record)
 	if kept.Topic == r.deadLetterTopic() {
 		kept.Hash = 0
 		return
@@ -112,6 +121,31 @@ func (r *round) writeUndeliverable(ctx context.Context) {
 		}
 		pause(ctx, 300*time.Millisecond)
 	}
+}
+
+// readEmptied empties topics, and reads what they get from now on.
+func (r *round) readEmptied(ctx context.Context, adjust func(*judge.Record, *kgo.Record), topics ...string) (*judge.Consumer, error) {
+	ends, err := r.emptyTopics(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	return judge.NewConsumer(judge.ConsumerConfig{Brokers: r.stand.kafka.Addrs(), From: ends, Adjust: adjust})
+}
+
+// emptyTopics deletes all records, and returns the offsets of the next ones.
+func (r *round) emptyTopics(ctx context.Context, topics ...string) (judge.Offsets, error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.stand.kafka.Addrs()...))
+	if err != nil {
+		return nil, fmt.Errorf("create a Kafka client: %w", err)
+	}
+	defer client.Close()
+	ends, err := judge.Ends(ctx, client, topics...)
+	if err != nil {
+		return nil, err
+	}
+	return ends, deleteRecords(ctx, client, ends)
 }
 
 // deleteRecords empties the topics that all rounds share, so that -verify reads only one round's records.

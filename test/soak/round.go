@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
@@ -25,7 +24,7 @@ type round struct {
 	types []string
 
 	relay    *relay
-	standby  *relay // the second relay of a deployment; either may be the leader
+	standby  *relay // only in a deployment; either may be the leader
 	pruner   *procs.Proc
 	consumer *judge.Consumer
 	past     []judge.Committed // the table before the volume was put back; nil if it never was
@@ -33,6 +32,14 @@ type round struct {
 	report   judge.Report
 	stale    []string // keys that do not end on their newest event
 	repairs  int      // duplicates that follow an older event of their key
+
+	// These are used in a round with redrives.
+	second         *relay
+	secondConsumer *judge.Consumer
+	outputs        []*output // of the relay, and then of the second one
+	redriven       int       // dead letters
+
+	sendsAddedColumn atomic.Bool // relays are started with its option
 
 	polls           atomic.Bool // the mode in which relays are started
 	listsRetired    atomic.Bool // they are also given the old table of a swap
@@ -52,6 +59,8 @@ type round struct {
 	began    time.Time
 	notes    []string // for the log of a failed round
 	problems []string // what failed
+
+	withAddedHeader map[string]bool // by event id
 }
 
 // run does everything. What fails is in r.problems and r.report.
@@ -102,22 +111,11 @@ func (r *round) prepare(ctx context.Context) error {
 
 // prepareReader reads what the topics get from now on. Late ones are made by the relay.
 func (r *round) prepareReader(ctx context.Context) (err error) {
-	config := judge.ConsumerConfig{Brokers: r.stand.kafka.Addrs(), Topics: r.topics(), Adjust: r.adjust}
-	if !r.plan.late {
-		client, err := kgo.NewClient(kgo.SeedBrokers(config.Brokers...))
-		if err != nil {
-			return fmt.Errorf("make a Kafka client: %w", err)
-		}
-		defer client.Close()
-		if config.From, err = judge.Ends(ctx, client, config.Topics...); err != nil {
-			return err
-		}
-		if err := deleteRecords(ctx, client, config.From); err != nil {
-			return err
-		}
-		config.Topics = nil
+	if r.plan.late {
+		r.consumer, err = judge.NewConsumer(judge.ConsumerConfig{Brokers: r.stand.kafka.Addrs(), Topics: r.topics(), Adjust: r.adjust})
+	} else {
+		r.consumer, err = r.readEmptied(ctx, r.adjust, r.topics()...)
 	}
-	r.consumer, err = judge.NewConsumer(config)
 	return err
 }
 
@@ -216,6 +214,9 @@ func (r *round) suffer(ctx context.Context) error {
 		if d.deadLetters {
 			others.Go(func() { r.writeUndeliverable(writing) })
 		}
+	}
+	if r.plan.redrives() {
+		others.Go(func() { r.watchRetention(writing) })
 	}
 	if r.plan.others > 0 {
 		others.Go(func() { r.writeOthers(writing) })
@@ -334,12 +335,18 @@ func (r *round) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setupTimeout)
 	defer cancel()
 	var errs []error
-	errs = append(errs, r.relay.close(), r.standby.close())
+	errs = append(errs, r.relay.close(), r.standby.close(), r.second.close())
 	if r.pruner != nil {
 		errs = append(errs, r.pruner.Close())
 	}
 	if r.consumer != nil {
 		r.consumer.Close()
+	}
+	if r.secondConsumer != nil {
+		r.secondConsumer.Close()
+	}
+	for _, o := range r.outputs {
+		o.deadLetters.Close()
 	}
 	errs = append(errs, r.stand.postgres.DropDatabase(ctx, r.name))
 	return errors.Join(errs...)

@@ -103,8 +103,9 @@ func since(t time.Time) time.Duration { return time.Since(t).Round(100 * time.Mi
 // newRound names what the round has for itself: all but those topics that are there before it.
 func newRound(s *stand, p plan, i int) *round {
 	name := fmt.Sprintf("soak_%d_%d", i, p.seed)
-	r := &round{stand: s, plan: p, name: name}
+	r := &round{stand: s, plan: p, name: name, withAddedHeader: map[string]bool{}}
 	r.relay, r.standby = &relay{launch: r.launch, mayExit: p.mayHalt()}, &relay{launch: r.launch, mayExit: p.mayHalt()}
+	r.second = &relay{launch: r.launchSecond}
 	r.polls.Store(p.polling)
 	for n := range p.types {
 		r.types = append(r.types, r.aggregateType(n))

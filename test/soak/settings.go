@@ -57,7 +57,7 @@ const modeSwitched = "mode-switched"
 // waiting for the first switch to complete.
 func switchMode(ctx context.Context, r *round, f fault) error {
 	if !r.plan.polling && !r.plan.deployment.recover { // otherwise it is set up, and a swapped table needs =adopt
-		if err := r.setUpProgress(ctx); err != nil {
+		if err := r.setUpProgress(ctx, r.name); err != nil {
 			return err
 		}
 	}

@@ -125,12 +125,17 @@ func (s *stand) startKafka(ctx context.Context) (err error) {
 	for i, addr := range s.kafka.ListenerAddrs("PROXIED") {
 		s.toBrokers[i].Forward(addr)
 	}
+	topics := secondTopics()
 	for n := range mostTypes + guest + 1 {
-		if err := s.kafka.CreateTopic(ctx, load.Topic(commonType(n)), partitions, replicas, nil); err != nil {
+		topics = append(topics, load.Topic(commonType(n)))
+	}
+	for _, topic := range topics {
+		if err := s.kafka.CreateTopic(ctx, topic, partitions, replicas, nil); err != nil {
 			return err
 		}
 	}
-	return s.kafka.CreateTopic(ctx, commonDeadLetters, 1, replicas, nil)
+	return errors.Join(s.kafka.CreateTopic(ctx, commonDeadLetters, 1, replicas, nil),
+		s.kafka.CreateTopic(ctx, secondPrefix+commonDeadLetters, 1, replicas, nil))
 }
 
 // commonType is an aggregate type whose topic serves all rounds. Topics are never deleted: a broker of Kafka 4.4 that

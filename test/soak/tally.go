@@ -7,7 +7,7 @@ type tally struct {
 	rounds, lost, inversions, foreign, changed, repeats int
 	failed                                              []uint64 // seeds
 
-	deployments, pruned, recoveries, interventions, exactlyOnce int
+	deployments, pruned, recoveries, interventions, redriven, exactlyOnce int
 }
 
 func (t *tally) add(r *round) {
@@ -18,6 +18,7 @@ func (t *tally) add(r *round) {
 	t.changed += len(r.report.Changed)
 	t.repeats += r.report.Repeats()
 	t.pruned += r.pruned
+	t.redriven += r.redriven
 	t.recoveries += r.recoveries
 	t.interventions += r.interventions
 	if r.plan.deployment != nil {
@@ -33,8 +34,8 @@ func (t *tally) add(r *round) {
 
 // coverage shows how much the rounds have exercised.
 func (t *tally) coverage() string {
-	return fmt.Sprintf("%d rounds with actions: %d rows removed from the table, %d slot recoveries, %d operator interventions; %d rounds judged exactly-once",
-		t.deployments, t.pruned, t.recoveries, t.interventions, t.exactlyOnce)
+	return fmt.Sprintf("%d rounds with actions: %d rows removed from the table, %d slot recoveries, %d operator interventions, %d dead letters resent; %d rounds judged exactly-once",
+		t.deployments, t.pruned, t.recoveries, t.interventions, t.redriven, t.exactlyOnce)
 }
 
 // String is the last line of a run.

@@ -29,6 +29,7 @@ func (r *round) mustAgreeWithVerify(ctx context.Context, remaining func(judge.Co
 	if misnumbered > 0 && len(r.problems) == 0 {
 		verify = r.verifyBesideRelay
 	}
+	different := r.sentWithoutAddedHeader(ctx, remaining)
 	found, err := verify(ctx)
 	switch total := found.Total; {
 	case err != nil || countErr != nil:
@@ -39,8 +40,10 @@ func (r *round) mustAgreeWithVerify(ctx context.Context, remaining func(judge.Co
 		}
 	case len(r.report.Changed) > 0:
 		// The round fails anyway, and -verify needs only one matching record of each row.
-	case total.Missing+total.Different+total.Undecidable > 0, total.Stale > len(r.stale)+misnumbered, (found.code == 0) != (total.Stale == 0):
-		r.fail("-verify exited with code %d, but the judge found only %d stale and %d misnumbered keys:\n%s", found.code, len(r.stale), misnumbered, found.output)
+	case total.Missing+total.Undecidable > 0, total.Different != different, total.Stale > len(r.stale)+misnumbered,
+		(found.code == 0) != (total.Stale+different == 0):
+		r.fail("-verify exited with code %d, but the judge found %d different rows, and only %d stale and %d misnumbered keys:\n%s",
+			found.code, different, len(r.stale), misnumbered, found.output)
 	}
 }
 
