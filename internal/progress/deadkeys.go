@@ -56,3 +56,13 @@ func (s Store) UnneededForRedrive(tableSQL, keyColumn string) string {
 func (s Store) before(limitSQL string) string {
 	return fmt.Sprintf(`coalesce(%s < %s, true)`, replication.Quote(s.Position), limitSQL)
 }
+
+// IsDeadLetter reports whether any relay has recorded a position of a table as a dead letter.
+func (s Store) IsDeadLetter(ctx context.Context, conn *pgx.Conn, table uint32, position int64) (recorded bool, _ error) {
+	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM `+s.selectSQL("outbox::oid", "outbox = $1::oid")+` p WHERE `+deadSQL+` @> $2::int8)`,
+		table, position).Scan(&recorded)
+	if err != nil {
+		return false, fmt.Errorf("read the open dead letters in %s: %w", s.Table, err)
+	}
+	return recorded, nil
+}

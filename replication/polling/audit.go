@@ -90,6 +90,9 @@ func (s *Source) audit(ctx context.Context, o *outbox, h replication.Handler) er
 		return err
 	}
 	if caughtUp && !o.descent.rest.Pending() { // until then, pruned rows would count as evidence that events were deleted
+		if err := s.explainDeletions(ctx, o, activity); err != nil {
+			return err
+		}
 		s.reportVanished(o, seen.Last, activity)
 	}
 	o.stale = o.stale || head != o.head.current || baseline != o.vanished.baseline

@@ -1,11 +1,13 @@
 package polling
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 const (
@@ -135,6 +137,35 @@ func (v *vanished) checkRuns(c *cursor.Cursor, last int64, now cursor.Activity) 
 		v.baseline, v.candidate, v.promoteAt = v.candidate, now, last
 	}
 	return removed, unexplained
+}
+
+// suspects reports whether there are both unused positions and deletions that pruning does not explain.
+func (v *vanished) suspects(c *cursor.Cursor, now cursor.Activity) bool {
+	inRuns := len(v.runs) > 0 && now.Deleted > v.baseline.Deleted
+	inTail := c.Settled()-v.lastRow >= minVanished && (v.deleted > 0 || now.Deleted > v.previous.Deleted)
+	return inRuns || inTail
+}
+
+// forgetDeletions stops counting the deletions so far as evidence.
+func (v *vanished) forgetDeletions(now cursor.Activity) {
+	v.baseline.Deleted, v.candidate.Deleted = max(v.baseline.Deleted, now.Deleted), max(v.candidate.Deleted, now.Deleted)
+	v.previous.Deleted, v.deleted = now.Deleted, 0
+}
+
+// explainDeletions prevents a false alarm while the oldest row is an open dead letter. The relay recognizes pruning
+// because the oldest rows disappear, but the pruner keeps that row and deletes those after it. Every
+// rollback would then look like a loss. Another cleanup job would delete the dead letter too, and is still reported.
+func (s *Source) explainDeletions(ctx context.Context, o *outbox, now cursor.Activity) error {
+	if !o.vanished.suspects(&o.read, now) {
+		return nil
+	}
+	return pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error {
+		kept, err := s.store.IsDeadLetter(ctx, s.conn, o.numbered.Origin.Table, o.read.Vacated()+1)
+		if kept {
+			o.vanished.forgetDeletions(now)
+		}
+		return err
+	})
 }
 
 func (s *Source) reportVanished(o *outbox, last int64, now cursor.Activity) {

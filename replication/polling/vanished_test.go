@@ -120,3 +120,40 @@ func TestPruningBesideALargeRollbackRaisesNoAlarm(t *testing.T) {
 		})
 	}
 }
+
+func TestPruningAroundADeadLetterRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	for name, following := range map[string]int{"rollback between events": 1, "rollback after the last event": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := outboxDB(t)
+			report, cfg := newEvents(), config(t, db.DSN, "a")
+			cfg.Recheck = 100 * time.Millisecond
+			r := run(t, cfg, report, newCollector())
+			executeAndFlush(t, db, insertSQL("old", 500))
+			await(t, db, `SELECT done = 500 FROM outbox_relay`)
+			db.Exec(t, `UPDATE outbox_relay SET state = state || '{"dead": "{[3,4)}"}'`)
+			executeAndFlush(t, db, `DELETE FROM outbox WHERE position < 3`)
+			await(t, db, `SELECT skipped = '{[1,2]}' FROM outbox_relay`)
+			executeAndFlush(t, db, `BEGIN;`+insertSQL("", 200)+`ROLLBACK;`+insertSQL("next", following)+
+				`DELETE FROM outbox WHERE position BETWEEN 4 AND 400`)
+			await(t, db, `SELECT pg_stat_get_tuples_deleted('outbox'::regclass) = 399 AND skipped @> 700::int8 FROM outbox_relay`)
+			awaitRenewals(t, db, 3)
+			if err := r.source.Unhealthy(); err != nil || len(report.vanished) > 0 {
+				t.Errorf("%d reports of vanished events; health: %v", len(report.vanished), err)
+			}
+		})
+	}
+}
+
+func TestCleanupThatAlsoDeletesADeadLetterIsReported(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	relayOldRows(t, db).end(t, true)
+	db.Exec(t, `UPDATE outbox_relay SET state = state || '{"dead": "{[1,2)}"}'`)
+	executeAndFlush(t, db, insertSQL("lost", 500)+`DELETE FROM outbox`)
+	write(t, db.Connect(t), "next")
+	report := newEvents()
+	run(t, config(t, db.DSN, "a"), report, newCollector())
+	report.wantVanished(t, 500)
+}
