@@ -18,6 +18,7 @@ type keyEnd struct {
 	last          endRecord
 	lastOriginal  endRecord // the last record that the relay sent itself
 	letter        endRecord // the latest dead letter whose event only a resend has delivered
+	resentListed  endRecord // the last resent record of a listed event that has no original one
 	reported      bool
 }
 
@@ -74,9 +75,12 @@ func (ends keyEnds) noteRecord(t *topic, r *record, e *event) {
 		return
 	}
 	seen := newEndRecord(t, r.place, e)
+	seen.original = seen.original || !seen.resent
 	end.last.advance(seen)
 	if !seen.resent {
 		end.lastOriginal.advance(seen)
+	} else if seen.listed && !seen.original {
+		end.resentListed.advance(seen)
 	}
 }
 
@@ -166,13 +170,28 @@ func (k *keyEnd) newest(times timestamps) *endRecord {
 	return nil
 }
 
-// needsCheck reports that a redrive may have left the key on an old event.
-func (k *keyEnd) needsCheck() bool {
-	return k != nil && k.hasDeadLetter && k.last.resent && k.last.hasRow
+// needsCheck reports that the key may end on an old event. The relay's own record is normally the newest. But a relay
+// that restarts can repeat older events after a resent one, and turn that one into a dead letter again.
+func (k *keyEnd) needsCheck(times timestamps, firstPlan bool) bool {
+	switch {
+	case k == nil || !k.hasDeadLetter || !k.last.exists:
+		return false
+	case k.last.resent:
+		return k.last.hasRow
+	case k.letter.exists && k.newerByTime(times) == &k.lastOriginal:
+		return false
+	case k.last.hasRow:
+		return (k.letter.exists && (!k.last.ranked || k.letter.row > k.last.row)) || (k.resentListed.exists && k.resentListed.row > k.last.row)
+	}
+	// The record's row is below the selection, or newer than the snapshot. A busy key has such a record in every plan.
+	return firstPlan && k.resentListed.exists
 }
 
 // mustFollow reports that a delivered row is newer than the event on which its key ends.
 func (k *keyEnd) mustFollow(row uint32, times timestamps) bool {
+	if !k.last.hasRow {
+		return row >= k.resentListed.row
+	}
 	if k.last.ranked || (!k.last.original && !k.last.deadLettered) { // Kafka shows nothing about the age of such an event
 		return row > k.last.row
 	}
@@ -190,7 +209,7 @@ const (
 func (k *keyEnd) doubt(times timestamps) string {
 	original, newest := &k.lastOriginal, k.newest(times)
 	switch {
-	case !original.exists || newest == &k.letter:
+	case !k.last.resent || !original.exists || newest == &k.letter:
 	case original.hasRow:
 		if newest == nil && !k.last.ranked && k.last.row != original.row {
 			return orderUnknown

@@ -94,3 +94,46 @@ func TestRedriveEndsEachKeyOnItsNewestEventOrNamesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadLetterWaitsForEarlierEventsOfItsKey(t *testing.T) {
+	t.Parallel()
+	m := newDeadLetterModel()
+	m.insert(1)
+	m.rows[0].Pending = true
+	m.deadLetter(m.insert(1))
+	m.deadLetter(m.insert(2))
+	if _, plan := m.plan(t, oneChunk); !slices.Equal(ids(m.selected(plan)), []string{"3"}) || plan.Postponed != 1 {
+		t.Errorf("selected %v, and postponed %d", ids(m.selected(plan)), plan.Postponed)
+	}
+	m.deliver(m.rows[0])
+	if m.redrive(t, oneChunk); m.staleKeys() > 0 {
+		t.Error("a key is stale after the relay has caught up")
+	}
+}
+
+func TestRedriveRepeatsADeadLetterThatTheRelayHasReplayed(t *testing.T) {
+	t.Parallel()
+	for _, setup := range []string{"listed", "listed and expired", "unlisted", "no positions"} {
+		m := newDeadLetterModel()
+		older, dead := m.insert(1), m.insert(1)
+		m.deliver(older)
+		m.deadLetter(dead)
+		m.resend(m.rows[1:])
+		m.now = m.now.Add(time.Minute) // the relay restarts before both events
+		m.deliver(older)
+		m.deadLetter(dead)
+		switch setup {
+		case "listed and expired":
+			m.dead.offsets.Start = m.dead.offsets.End
+			fallthrough
+		case "listed":
+			dead.OpenAt = dead.Rank
+			m.rows = []verify.Row{dead} // the audit starts at its position
+		case "no positions":
+			m.table, m.rows[1].Txn = verify.Table{Order: verify.TransactionOrder}, older.Txn
+		}
+		if plan := m.redrive(t, oneChunk); m.staleKeys() > 0 || plan.Doubtful > 0 {
+			t.Errorf("%s: %d stale keys, and the plan names %v", setup, m.staleKeys(), plan.DoubtfulKeys)
+		}
+	}
+}

@@ -28,6 +28,7 @@ const (
 type Plan struct {
 	DeadLetters int // undelivered events that it selects
 	Deferred    int // further ones, which do not fit into this plan
+	Postponed   int // further ones, which would overtake an event that the relay has yet to deliver
 
 	Gone         int // undelivered dead letters without a row
 	GoneExamples []string
@@ -43,10 +44,12 @@ type Plan struct {
 	DoubtfulKeys  []StaleKey
 	Hidden        bool // an open Kafka transaction hides the end of a topic
 
-	redrive *Redrive
-	marks   map[uint64]mark
-	left    int // marks that are leave
-	tables  repairPlans
+	redrive     *Redrive
+	first       bool            // later plans only check the ends of the keys
+	pendingKeys map[uint64]bool // of the rows so far that are left to the relay
+	marks       map[uint64]mark
+	left        int // marks that are leave
+	tables      repairPlans
 
 	// The undelivered dead letters that it does not select.
 	stillListed   map[string]positions.Ranges // by table
@@ -67,9 +70,9 @@ type StaleKey struct {
 	Reason string
 }
 
-// addTable audits the keys of a table's candidates, and passes their undelivered dead letters to a function. Each table
-// has an audit of its own, because ids and positions mean nothing across tables.
-func (p *Plan) addTable(ctx context.Context, tables Tables, of *repairPlan, undelivered func(*Plan, *Row)) error {
+// addTable audits the keys of a table's candidates. Each table has an audit of its own, because
+// ids and positions mean nothing across tables.
+func (p *Plan) addTable(ctx context.Context, tables Tables, of *repairPlan) error {
 	r, name := p.redrive, of.table.Name
 	cfg := r.cfg
 	cfg.Source, cfg.Full = tables.Where(map[string]string{name: of.boundedCondition()}), r.candidates.unlisted[name]
@@ -86,13 +89,16 @@ func (p *Plan) addTable(ctx context.Context, tables Tables, of *repairPlan, unde
 	}
 	return a.rescan(ctx, func(n int, t *topic, row *Row) {
 		switch v := a.verdicts.of(n); {
+		case v.openDeadLetter(row) && !p.first:
+			p.keepOpen(row)
 		case v.openDeadLetter(row):
-			undelivered(p, row)
+			p.selectDeadLetter(row)
 		case row.Pending && !v.delivered() && v != different:
 			p.leave(row)
+			p.awaitRelay(row)
 		case row.Record != nil && v != missing && !t.blocked:
 			end := a.ends[a.hasher.key(t, row.Record.Key)]
-			if end.needsCheck() && end.last.partition == t.targetOf(row.Record) {
+			if end.needsCheck(times[t], p.first) && end.last.partition == t.targetOf(row.Record) {
 				p.checkEnd(end, uint32(n), row, times[t])
 			}
 		}
@@ -147,6 +153,10 @@ func (p *Plan) selectDeadLetter(row *Row) {
 		}
 		p.leave(row) // an earlier dead letter of its key may be sent
 		p.keepOpen(row)
+	case row.OpenAt == 0 && p.pendingKeys[p.redrive.keyOf(row)]: // the relay's progress has passed a listed one
+		p.Postponed++
+		p.leave(row)
+		p.keepOpen(row)
 	case p.full():
 		p.Deferred++
 		p.keepOpen(row)
@@ -164,6 +174,12 @@ func (p *Plan) keepOpen(row *Row) {
 	open := p.stillListed[row.Table.Name]
 	open.Add(positions.Range{Lo: row.OpenAt, Hi: row.OpenAt})
 	p.stillListed[row.Table.Name] = open
+}
+
+func (p *Plan) awaitRelay(row *Row) {
+	if key := p.redrive.keyOf(row); row.Key != nil && p.redrive.candidates.keys.has(key) {
+		p.pendingKeys[key] = true
+	}
 }
 
 func (p *Plan) full() bool { return len(p.marks)-p.left >= maxMarks }
