@@ -104,13 +104,13 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 	id = o.write("dead", 2, oversized)
 	o.awaitEvent(o.writeOverlapping("dead", 3))
 	o.must(o.Read(deadTopic).WaitFor(o.Context(), []judge.Committed{{ID: gone}, {ID: id}}))
-	o.Exec(`DELETE FROM outbox WHERE id = '` + gone + `'; DELETE FROM audit.ledger WHERE event = '` + gone + `'`)
 	wait.Until(o.t, deployment.Timeout, "the headline counts the dead letters", func(context.Context) error {
 		if status := o.relay.Get(o.t, "/status"); !strings.Contains(status, "2 events went to the dead-letter topic") {
 			return errors.New(status)
 		}
 		return nil
 	})
+	o.Exec(`DELETE FROM outbox WHERE id = '` + gone + `'; DELETE FROM audit.ledger WHERE event = '` + gone + `'`)
 	report := o.MustShell(relayCommand + ` -verify "id = '` + id + `'"`)
 	requireWords(o.t, report, id+`": dead-lettered`, "dead letter in topic "+deadTopic, "RECORD_TOO_LARGE")
 
