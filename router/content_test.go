@@ -10,7 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -50,7 +50,7 @@ func (v variant) has(option variant) bool { return v&option != 0 }
 func (v variant) options(f format) router.Options {
 	o := router.DefaultOptions()
 	o.TopicPrefix, o.ValueConverter = "shop", f.converter
-	*expandrules.Of(&o) = expandrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed}
+	*recordrules.Of(&o) = recordrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed}
 	if v.has(inEnvelope) {
 		o.AdditionalPlacement = "type:envelope"
 	}

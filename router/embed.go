@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // checkEmbed rejects expand.json.failure=embed for converters that need a schema, which an embedded payload lacks.
 func (o *Options) checkEmbed() error {
-	if !expandrules.Of(o).Embed || (o.ValueConverter.Name == "json" && !o.ValueConverter.SchemasEnable) {
+	if !recordrules.Of(o).Embed || (o.ValueConverter.Name == "json" && !o.ValueConverter.SchemasEnable) {
 		return nil
 	}
 	return fmt.Errorf("%s: embed requires %s and %s", repair.Option("expand.json.failure"),

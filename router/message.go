@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -41,7 +41,7 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 		return errors.New("the message content is not UTF-8")
 	}
 	s, v, why := r.settings.message.Expand(content)
-	if why != "" && expandrules.Of(&r.settings.Options).Embed {
+	if why != "" && recordrules.Of(&r.settings.Options).Embed {
 		if around, fields, ok := r.settings.expandAroundPayload(content); ok {
 			s, v, why = around, fields, ""
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -64,10 +64,10 @@ type Options struct {
 	// size. 0 means no limit.
 	MaxRecordBytes int
 
-	expansionRules
+	recordRules
 }
 
-type expansionRules = expandrules.Holder
+type recordRules = recordrules.Holder
 
 // ContextHeader is a header of the same text on every record.
 type ContextHeader struct{ Key, Value string }
@@ -130,7 +130,8 @@ type settings struct {
 // compile checks the options and prepares what can be prepared.
 func compile(o Options) (*settings, error) {
 	s := &settings{Options: o, message: schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}}
-	*expandrules.Of(&s.message) = *expandrules.Of(&o)
+	*recordrules.Of(&s.message) = *recordrules.Of(&o)
+	*recordrules.Of(&s.Types) = *recordrules.Of(&o)
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},
@@ -199,7 +200,7 @@ func (o *Options) expander() (*schema.Expander, error) {
 		AdjustFieldName:   fieldNamers[names],
 		MaxRecordBytes:    o.MaxRecordBytes,
 	}
-	*expandrules.Of(x) = *expandrules.Of(o)
+	*recordrules.Of(x) = *recordrules.Of(o)
 	return x, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -238,7 +238,7 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 		return s, v
 	}
 	inferred, expanded, why := w.expander.Expand(v.Bytes)
-	if why != "" && expandrules.Of(w.expander).Embed && embeddable(v.Bytes) {
+	if why != "" && recordrules.Of(w.expander).Embed && embeddable(v.Bytes) {
 		return s, embedded(v.Bytes)
 	}
 	if rec.Unexpanded = why; why != "" {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -33,7 +33,7 @@ type vector struct {
 	Columns    []vectorColumn    `json:"columns"`
 	Expect     expectation       `json:"expect"`
 
-	rules       expandrules.Rules
+	rules       recordrules.Rules
 	withoutAvro bool // no Avro result was recorded
 }
 
@@ -202,7 +202,7 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 func (v *vector) options() (router.Options, error) {
 	o := router.DefaultOptions()
 	o.TopicPrefix = "srv"
-	*expandrules.Of(&o) = v.rules
+	*recordrules.Of(&o) = v.rules
 	texts := map[string]*string{
 		"table.field.event.id": &o.EventID, "table.field.event.key": &o.EventKey, "table.field.event.type": &o.EventType,
 		"table.field.event.payload": &o.EventPayload, "table.field.event.timestamp": &o.EventTimestamp,

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 )
 
 // arrayKind is an array of elem's type.
@@ -34,11 +36,12 @@ func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
 	if elem.TypeOID == pgtype.BoxOID {
 		a.delimiter = ';'
 	}
-	if k.unknown || elem.TypeOID == pgtype.TSVectorOID || elem.Type != nil && elem.Type.Kind == 'e' {
+	isEnum := elem.Type != nil && elem.Type.Kind == 'e'
+	if k.unknown || elem.TypeOID == pgtype.TSVectorOID || (isEnum && !recordrules.Of(&o).Debezium38) {
 		items.Optional = false
 		a.nullAsWhole = true
 	}
-	// Debezium reads no default of an array.
+	// Debezium reads no default of an array before 3.8.
 	return kind{schema: Schema{Type: TypeArray, Items: &items}, decode: a.decodeArray, noDefault: true}, nil
 }
 

@@ -3,7 +3,7 @@ package schema
 import (
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 )
 
 // Expander turns a JSON payload into a value with an inferred schema:
@@ -18,10 +18,10 @@ type Expander struct {
 	// 0 means no limit.
 	MaxRecordBytes int
 
-	expansionRules
+	recordRules
 }
 
-type expansionRules = expandrules.Holder
+type recordRules = recordrules.Holder
 
 // expansion is the state of one call to Expand.
 type expansion struct {
@@ -52,7 +52,7 @@ func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}
-	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: expandrules.Of(x).Debezium38}
+	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: recordrules.Of(x).Debezium38}
 	s, v, why := e.run(text)
 	if e.budget.exceeded() {
 		return nil, Value{}, TooLarge

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -96,9 +96,9 @@ func TestExpansionLimits(t *testing.T) {
 		"long array":                     {`{"a":[` + numbered(`%d`, 110_000) + `]}`, schema.TooLarge},
 		"deep nesting":                   {strings.Repeat(`{"a":`, 1001) + "1" + strings.Repeat("}", 1001), schema.NotJSON},
 	} {
-		for _, rules := range []expandrules.Rules{{}, {Debezium38: true}} {
+		for _, rules := range []recordrules.Rules{{}, {Debezium38: true}} {
 			x := schema.Expander{MaxRecordBytes: 100_000}
-			*expandrules.Of(&x) = rules
+			*recordrules.Of(&x) = rules
 			out, why := expandToJSON(t, x, []byte(test.payload))
 			if why != test.want || why == "" && string(out) != test.payload {
 				t.Errorf("%s, %+v: got %d bytes and %q, want %q", name, rules, len(out), why, test.want)

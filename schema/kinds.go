@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 )
 
 // TypeOptions are the connector's options that change what a column's value
@@ -20,6 +22,8 @@ type TypeOptions struct {
 	IntervalHandling    string // interval.handling.mode
 	MoneyFractionDigits int    // money.fraction.digits: 2 in Debezium
 	IncludeUnknown      bool   // include.unknown.datatypes
+
+	recordRules
 }
 
 // Choices are the values that each enumeration can have, by its option; the default is the first.
@@ -103,6 +107,9 @@ func (o TypeOptions) kindOf(col *Column) (kind, error) {
 	case pgtype.IntervalOID:
 		return o.intervalKind()
 	case pgtype.BitOID, pgtype.VarbitOID:
+		if col.TypeMod == 1 && (col.TypeOID == pgtype.BitOID || !recordrules.Of(&o).Debezium38) {
+			return kind{schema: Schema{Type: TypeBoolean}, decode: decodeBit}, nil
+		}
 		return bitsKind(col.TypeMod), nil
 	case pgtype.DateOID, pgtype.TimeOID, pgtype.TimetzOID, pgtype.TimestampOID, pgtype.TimestamptzOID:
 		return o.temporalKind(col.TypeOID, col.TypeMod)

@@ -306,11 +306,8 @@ func decodeUnknown(text, buf []byte) (Value, []byte, error) {
 	return Value{Type: TypeBytes, Bytes: text}, buf, nil
 }
 
-// bitsKind is bit(n) or varbit(n): a boolean for a single bit, else bytes.
+// bitsKind is bit(n) or varbit(n) as bytes.
 func bitsKind(typmod int32) kind {
-	if typmod == 1 {
-		return kind{schema: Schema{Type: TypeBoolean}, decode: decodeBit}
-	}
 	length := int64(1<<31 - 1) // varbit without a length
 	if typmod > 0 {
 		length = int64(typmod)

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/expandrules"
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
@@ -53,7 +53,7 @@ func (s *Settings) declareExpansion(g *options.Group) {
 func (s *Settings) declareConnector(g *options.Group) {
 	g.Bool(&s.headers, "extended.headers.enabled", false, "send the __debezium.context.* headers, as Debezium does by default; requires topic.prefix")
 	g.String(&s.compatibility, "debezium.compatibility", "3.6", "Debezium version to match: 3.1 (also for older ones) sends no context headers, 3.3 lacks runId, "+
-		"3.7 and later keep explicit partitions with debezium.server, and 3.8 infers other schemas for arrays in expanded payloads",
+		"3.7 and later keep explicit partitions with debezium.server, and 3.8 has other schemas for expanded arrays, enum arrays and varbit(1)",
 		options.OneOf("3.1", "3.3", "3.6", "3.7", "3.8"))
 	options.Parsed(g, &s.Relay.Unavailable, "unavailable.value.placeholder", "__debezium_unavailable_value", "`text` (or hex:…) sent for a TOASTed value that a primary key UPDATE omits from the WAL", parsePlaceholder)
 }
@@ -156,7 +156,7 @@ func (s *Settings) checkHeaders() error {
 func (s *Settings) checkRouter() error {
 	o := &s.Router
 	o.KeyConverter, o.ValueConverter, o.HeaderConverter = s.converters[0].schema(), s.converters[1].schema(), s.converters[2].schema()
-	*expandrules.Of(o) = expandrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
+	*recordrules.Of(o) = recordrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
 	s.Relay.Errors.FailUnexpanded = s.expandFailure == "fail"
 	if err := o.Validate(); err != nil {
 		return err

@@ -25,5 +25,6 @@ func expanding() []configuration {
 var expandable = []string{
 	`{}`, `{"a": 1, "b": 2.5, "c": "x", "d": true, "e": null, "f": {}}`, `{"deep": {"er": {"est": [{"a": 1}, {"a": 2, "b": "x"}]}}}`,
 	`{"list": [1, 2], "texts": ["a", "é😀"], "empty": [], "nested": [[1], [2]]}`, `{"x.y": 1, "sp ace": 2, "1st": 3, "ü": 4, "": 5, "a-b": 6}`,
+	`{"items": [{"price": {"cents": 100}}, null, {"price": {"cents": 200, "discount": 50}}], "grid": [[], [{"a": 1}], [{"b": 2}]]}`,
 	`{"mixed": [1, "x"]}`, `{"int": 2147483648, "small": -2147483648, "frac": 0.1, "exp": 1.5e10, "neg": -0.0}`, `"text"`, `1`, `null`, `true`, `""`, `1.5`,
 }

@@ -157,6 +157,7 @@ var byteKinds = []kind{
 	{column: "bt8", sql: "bit(8)", edges: []string{"10000001", "00000000", "11111111", "00000001"}},
 	{column: "bt12", sql: "bit(12)", edges: []string{"100000000001", "000000000000", "111100001010", "000000010000"}},
 	{column: "vb", sql: "varbit(10)", edges: []string{"1", "", "1111111111", "0000000000"}},
+	{column: "vb1", sql: "varbit(1)", edges: []string{"0", "1"}},
 	{column: "vb0", sql: "varbit", edges: []string{"101", "", "11111111111111111", "1"}},
 	{column: "hs", sql: "hstore", edges: []string{`"a"=>"1", "b"=>NULL`, ``, `"k\"q"=>"v,\\"`, `"é"=>"😀", " "=>""`, `"b"=>"2", "aa"=>"3", "a"=>"1"`}},
 }

@@ -115,7 +115,7 @@ func (l *lab) startRelays(ctx context.Context, t *testing.T, trials []*trial) {
 		}
 		tr.relay = startRelay(t, []string{
 			"-config", file, "-slot.name", tr.slot("ours"), "-publication.name", tr.slot("ours"),
-			"-bootstrap.servers", l.ours, "-web.listen-address", "127.0.0.1:0",
+			"-debezium.compatibility", "3.8", "-bootstrap.servers", l.ours, "-web.listen-address", "127.0.0.1:0",
 			"-topic.creation.enable", "-topic.creation.default.partitions", strconv.Itoa(partitions),
 		})
 	}

@@ -34,7 +34,7 @@ func chosen() []configuration {
 }
 
 // asAddress are the columns of which StringConverter prints the address of a Java object: the relay refuses them.
-var asAddress = []string{"n", "bt8", "bt12", "vb", "vb0", "by"}
+var asAddress = []string{"n", "bt8", "bt12", "vb", "vb0", "vb1", "by"}
 
 // tables compares what a table can be like: defaults, constraints, names, keys, several of them.
 func tables() []configuration {
@@ -57,12 +57,13 @@ func tables() []configuration {
 
 // functions has defaults that are no constants.
 func functions() configuration {
+	// A text[] with a default is a difference that docs/compatibility.md lists.
 	return typed("default-functions", []kind{
 		{column: "du", sql: "uuid DEFAULT gen_random_uuid()"}, {column: "dn", sql: "timestamptz DEFAULT now()"},
 		{column: "dl", sql: "timestamp DEFAULT localtimestamp"}, {column: "dd", sql: "date DEFAULT current_date"},
 		{column: "dt", sql: "text DEFAULT upper('x' || 'y')"}, {column: "di", sql: "int DEFAULT 1 + 1"}, {column: "dr", sql: "float8 DEFAULT random()"},
 		{column: "ds", sql: "bigserial", edges: []string{"7"}, notNull: true}, {column: "dm", sql: "mood DEFAULT 'ok'"}, {column: "dj", sql: `jsonb DEFAULT '{"a": 1}'::jsonb`},
-		{column: "dc", sql: "text DEFAULT current_user"}, {column: "dx", sql: "text DEFAULT NULL"}, {column: "da", sql: "text[] DEFAULT '{a,b}'::text[]"},
+		{column: "dc", sql: "text DEFAULT current_user"}, {column: "dx", sql: "text DEFAULT NULL"}, {column: "da", sql: "int[] DEFAULT '{1,2}'::int[]"},
 		{column: "dv", sql: "varchar(10) DEFAULT 'it''s'"}, {column: "dy", sql: "numeric(10,2) DEFAULT -1.5"}, {column: "db", sql: "bool DEFAULT true NOT NULL", edges: []string{"true"}, notNull: true},
 		{column: "de", sql: `text DEFAULT E'a\nb'`}, {column: "dz", sql: "interval DEFAULT '1 day'::interval"}, {column: "dk", sql: "bytea DEFAULT '\\x00ff'::bytea"},
 	}, asSchemas, headersAsSchemas)

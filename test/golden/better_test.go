@@ -1,6 +1,7 @@
 package golden_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
@@ -26,8 +27,9 @@ type better struct {
 	code   int
 	says   string
 
-	more   []records.Record // arrive after Debezium's own records, in topic and partition of the first of these
-	refuse bool             // nothing arrives, not even what Debezium has sent
+	more   []records.Record  // arrive after Debezium's own records, in topic and partition of the first of these
+	refuse bool              // nothing arrives, not even what Debezium has sent
+	values *strings.Replacer // turns Debezium's values into the relay's
 }
 
 // betterCases are all cases that do not end as Debezium has ended them.
@@ -47,6 +49,10 @@ var betterCases = map[string]better{
 	"conv-dbz-bytearray": {
 		reason: "Debezium's ByteArrayConverter does not take what its own connector makes of bytea, and fails at the first row",
 		code:   exitConfiguration, says: "for bytea, use BinaryDataConverter",
+	},
+	"expand-numbers": {
+		reason: "Debezium rounds numbers to doubles; the relay keeps their digits",
+		values: strings.NewReplacer(`"Infinity"`, "1e400", "1.0000000000000001E23", "100000000000000000000000.5"),
 	},
 	"field-missing-key": {
 		reason: "Debezium fails at the first row; the table shows at once that the column is missing",
@@ -121,7 +127,18 @@ func (c *golden) expected(t *testing.T) outcome {
 	if !b.refuse {
 		want.records = append(append(want.records, c.want...), b.more...)
 	}
+	if b.values != nil {
+		replaceValues(want.records, b.values)
+	}
 	return want
+}
+
+func replaceValues(list []records.Record, replacer *strings.Replacer) {
+	for i, r := range list {
+		if r.Value != nil {
+			list[i].Value = []byte(replacer.Replace(string(r.Value)))
+		}
+	}
 }
 
 // TestBetterCasesExist demands that no entry of the table outlives its case.

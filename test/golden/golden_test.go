@@ -32,6 +32,20 @@ func TestGoldens(t *testing.T) {
 	playAll(t, load(t, "testdata"), 73)
 }
 
+// TestGoldensOfDebezium38 plays the cases in which Debezium 3.8.0 differs from the recordings.
+func TestGoldensOfDebezium38(t *testing.T) {
+	changes := map[string]*strings.Replacer{
+		"expand-json":             strings.NewReplacer(`"{\"e\": [[], [1]]}"`, `{"e":[[],[1]]}`),
+		"expand-empty-array-json": strings.NewReplacer(`"{\"m\": [[], [1]]}"`, `{"m":[[],[1]]}`),
+	}
+	cases := slices.DeleteFunc(load(t, "testdata"), func(c *golden) bool { return changes[c.name] == nil })
+	for _, c := range cases {
+		replaceValues(c.want, changes[c.name])
+		c.args = append(c.args, "-debezium.compatibility=3.8")
+	}
+	playAll(t, cases, len(changes))
+}
+
 func playAll(t *testing.T, cases []*golden, count int) {
 	if len(cases) != count {
 		t.Errorf("%d cases found, want %d", len(cases), count)

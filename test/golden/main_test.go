@@ -1,6 +1,6 @@
-// Package golden replays what the real Debezium wrote: 67 cases, each a fresh database in a real PostgreSQL, the relay's
+// Package golden replays what the real Debezium wrote: 73 cases, each a fresh database in a real PostgreSQL, the relay's
 // own program started with Debezium's connector configuration, and a Kafka cluster in the test program. Every byte of
-// the records must be what Debezium 3.6.1 has sent. testdata/README.md tells how the cases were recorded.
+// the records must be what Debezium has sent. testdata/README.md tells how the cases were recorded.
 //
 // Where Debezium fails, loses a record or corrupts bytes, betterCases says what the relay does instead.
 package golden_test

@@ -141,7 +141,7 @@ func unneededByConnector() []Option {
 		"database.tcpKeepAlive", "database.query.timeout.ms", "database.include.list", "database.exclude.list", "database.initial.statements",
 		"connection.validation.timeout.ms", "slot.max.retries", "slot.retry.delay.ms", "errors.max.retries", "retriable.restart.connector.wait.ms",
 		"publish.via.partition.root", "status.update.interval.ms", "lsn.flush.timeout.*", "offset.mismatch.strategy", "read.only", "signal.*",
-		"incremental.snapshot.*",
+		"incremental.snapshot.*", "database.shutdown.drain.timeout.ms", "table.filter.excluded.cache.size",
 		// of updates and deletes, and of the envelope, which the router drops
 		"replica.identity.autoset.values", "schema.refresh.mode", "tombstones.on.delete", "skip.messages.without.change", "xmin.fetch.interval.ms",
 		"sourceinfo.struct.maker", "source.struct.version",

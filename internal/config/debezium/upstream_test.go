@@ -8,11 +8,11 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 )
 
-// testdata/names-3.7.1.txt lists the ConfigDef names of Debezium 3.7.1 and Kafka 4.3.1, and the
+// testdata/names-3.8.0.txt lists the ConfigDef names of Debezium 3.8.0 and Kafka 4.3.1, and the
 // PGProperty names of the JDBC driver 42.7.13.
 func TestNoUpstreamOptionIsReportedAsIgnored(t *testing.T) {
 	t.Parallel()
-	content, err := os.ReadFile("testdata/names-3.7.1.txt")
+	content, err := os.ReadFile("testdata/names-3.8.0.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,10 @@
-// Package expandrules passes the relay's options for JSON expansion to the public packages router and schema, without
+// Package recordrules passes options that change records to the public packages router and schema, without
 // adding to their API.
-package expandrules
+package recordrules
 
-// Rules change how payloads are expanded. The zero value is the default.
+// Rules change how values are written. The zero value is the default.
 type Rules struct {
-	Debezium38 bool // debezium.compatibility=3.8: infer schemas as that release does
+	Debezium38 bool // debezium.compatibility=3.8: use that release's schemas
 	Embed      bool // expand.json.failure=embed
 }
 
