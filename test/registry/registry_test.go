@@ -144,4 +144,5 @@ func TestRealRegistry(t *testing.T) {
 	s.relay.Stop(t)
 
 	t.Run("use.latest.version", s.testLatestVersion)
+	t.Run("Protobuf recipe", s.testProtobufRecipe)
 }
