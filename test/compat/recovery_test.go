@@ -24,7 +24,7 @@ func (m *migration) addAndRemoveRecovery(t *testing.T, relay *procs.Proc) *procs
 	const rows = 100 // so that every run of the relay is in the ledger
 	// Each shell has a new directory, so a command that reads outbox.conf writes it first.
 	convert := guideCommand(t, "outbox-relay "+takeoverArguments+" -config.print=file") + " && "
-	if output, err := m.shell(m.ctx, t, convert+guideCommand(t, "OUTBOX_RELAY_SETUP_URL=")); err != nil {
+	if output, err := m.shell(m.ctx, t, convert+pageCommand(t, "recovery.md", "OUTBOX_RELAY_SETUP_URL=")); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
 	m.stopRelay(t, relay)
@@ -52,13 +52,18 @@ func (m *migration) addAndRemoveRecovery(t *testing.T, relay *procs.Proc) *procs
 // guideCommand returns the command line of the guide that starts with a prefix.
 func guideCommand(t *testing.T, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/migrating-from-debezium.md")
+	return pageCommand(t, "migrating-from-debezium.md", prefix)
+}
+
+func pageCommand(t *testing.T, page, prefix string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := regexp.MustCompile(`(?m)^ {4,}` + regexp.QuoteMeta(prefix) + `.*`).Find(text)
+	command := regexp.MustCompile(`(?m)^ {3,}` + regexp.QuoteMeta(prefix) + `.*`).Find(text)
 	if command == nil {
-		t.Fatalf("the guide has no command that starts with %q", prefix)
+		t.Fatalf("%s has no command that starts with %q", page, prefix)
 	}
 	return string(command)
 }

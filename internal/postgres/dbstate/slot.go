@@ -66,7 +66,7 @@ func (s *Slot) Ahead(end pglogrepl.LSN) bool { return pglogrepl.LSN(s.ConfirmedF
 
 // OtherPluginAdvice is for a connector whose slot the relay cannot take over. A new slot has only the events that are
 // committed after its creation, so the two must overlap.
-const OtherPluginAdvice = "To replace a Debezium connector, start the relay on the new slot while the connector still runs, " +
+const OtherPluginAdvice = "To replace a Debezium connector, create the new slot while the connector still runs, " +
 	"or the events in between are lost; see docs/migrating-from-debezium.md#a-connector-that-uses-decoderbufs"
 
 // Mismatch returns why no relay of this database can have read from the slot, with a reason for metrics, or nil.

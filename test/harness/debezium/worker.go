@@ -65,6 +65,9 @@ func Start(ctx context.Context, config Config) (*Worker, error) {
 	return w, nil
 }
 
+// Addr is the host and port of the REST interface.
+func (w *Worker) Addr() string { return w.addr }
+
 // awaitReady waits until the worker lists its connectors.
 func (w *Worker) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("not ready within %v", readyTimeout))
