@@ -128,7 +128,10 @@ func (r *round) mustConfirm(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	if r.polls.Load() {
-		r.mustNote(ctx)
+		// A relay stores the many unused positions of a batch job as gaps for minutes, to bound its WAL. See mustRecordBatch.
+		if !r.plan.draws(batchJob) {
+			r.mustNote(ctx)
+		}
 		return
 	}
 	err := r.withConn(ctx, func(conn *pgx.Conn) error {

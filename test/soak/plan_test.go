@@ -75,7 +75,10 @@ func TestCISeeds(t *testing.T) {
 			t.Errorf("no seed draws %s", name)
 		}
 	}
-	for _, name := range []string{"mode-switched", "slot-dropped", "slot-recreated", "relay-kill", "table-unpublished", "tenant-dropped"} {
+	for _, name := range []string{
+		"mode-switched", "slot-dropped", "slot-recreated", "relay-kill", "table-unpublished", "tenant-dropped",
+		deadLettersRedriven, secondRelayDown, columnAdded,
+	} {
 		if !slices.Contains(transactional, name) {
 			t.Errorf("no odd seed draws %s", name)
 		}

@@ -78,9 +78,10 @@ func (r *round) awaitRecorded(ctx context.Context, outbox string) error {
 			return err
 		}
 		var pending int
-		err := conn.QueryRow(ctx, `SELECT count(*) FROM `+outbox+`, outbox_relay p
-			WHERE p.outbox = '`+outbox+`'::regclass AND (mode = 'polling' OR checkpoint_at IS NOT NULL)
-				AND (position > done OR EXISTS (SELECT FROM unnest(gap_lo, gap_hi) gap(lo, hi) WHERE position BETWEEN lo AND hi))`).Scan(&pending)
+		// The last range has no upper bound, because unnest pads the shorter array with NULL.
+		err := conn.QueryRow(ctx, `SELECT count(*) FROM `+outbox+` WHERE position::int8 <@ (
+			SELECT range_agg(int8range(lo, hi, '[]')) FROM outbox_relay p, unnest(gap_lo || (done + 1), gap_hi) pending(lo, hi)
+			WHERE p.outbox = '`+outbox+`'::regclass AND (mode = 'polling' OR checkpoint_at IS NOT NULL))`).Scan(&pending)
 		if err == nil && pending > 0 {
 			err = fmt.Errorf("%d events are not recorded as delivered", pending)
 		}
