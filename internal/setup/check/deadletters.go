@@ -10,8 +10,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
-// deadLetterRetention warns if Kafka can remove a dead letter while its row still exists. -resend dead-letters finds
-// the undelivered events by their dead letters, so it would then leave that event out.
+// deadLetterRetention warns if Kafka can remove a dead letter while its row still exists. Unless the progress row
+// lists the event, -resend dead-letters finds it only by its dead letter, and would then leave it out.
 func (n *notes) deadLetterRetention(ctx context.Context, facts *kafka.Facts) {
 	const policy, retention = "cleanup.policy", "retention.ms"
 	name := n.Kafka.DeadLetters.Topic
@@ -31,12 +31,14 @@ func (n *notes) deadLetterRetention(ctx context.Context, facts *kafka.Facts) {
 	}
 	if strings.Contains(config[policy], "compact") {
 		n.warn(check, "kafka-configs.sh --alter --entity-type topics --entity-name "+name+" --add-config cleanup.policy=delete",
-			"its cleanup.policy is %s: Kafka keeps only the last dead letter of each key, and -resend dead-letters cannot find the others", config[policy])
+			"its cleanup.policy is %s: Kafka keeps only the last dead letter of each key, "+
+				"and without polling or slot recovery, -resend dead-letters cannot find the others", config[policy])
 	}
 	ms, err := strconv.ParseInt(config[retention], 10, 64)
 	if err == nil && 0 <= ms && ms < n.RowRetention.Milliseconds() {
 		n.warn(check, alter(name, retention, -1),
-			"Kafka deletes dead letters after %s, but the pruner's retention keeps their rows for %s: -resend dead-letters cannot find an event whose dead letter has expired",
+			"Kafka deletes dead letters after %s, but the pruner's retention keeps their rows for %s: "+
+				"without polling or slot recovery, -resend dead-letters cannot find an event whose dead letter has expired",
 			time.Duration(ms)*time.Millisecond, n.RowRetention)
 	}
 }
