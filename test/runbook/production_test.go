@@ -66,8 +66,7 @@ func TestProductionGuide(t *testing.T) {
 	o.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
 		INSERT INTO outbox (aggregatetype, aggregateid, type) VALUES ('not a topic', '1', 'Bad'); COMMIT`)
 	o.AwaitDelivery()
-	audit, _ := o.Shell(relayCommand + ` -verify "type = 'Bad'"`)
-	requireWords(t, audit, "dead-lettered", "INVALID_TOPIC_EXCEPTION")
+	requireWords(t, o.MustShell(relayCommand+` -verify "type = 'Bad'"`), "dead-lettered", "INVALID_TOPIC_EXCEPTION")
 
 	o.relay.Stop(t)
 	o.standby.AwaitReady(t)

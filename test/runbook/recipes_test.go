@@ -97,7 +97,7 @@ func (o *production) replayForOneConsumer() {
 	const events = 5
 	db, err := sql.Open("pgx", o.AdminURL())
 	o.must(err)
-	defer db.Close()
+	defer func() { o.must(db.Close()) }()
 	o.must(billing.CreateTables(o.Context(), db))
 	o.Exec(`INSERT INTO inbox (consumer, event_id) VALUES ('shipping', gen_random_uuid());
 		INSERT INTO inbox_position (consumer, aggregatetype, aggregateid, sequence) VALUES ('shipping', 'order', '42', 1)`)
@@ -140,6 +140,7 @@ func (o *production) partitionOutbox() {
 	o.must(err)
 	o.requireOutput("OK: all")
 	o.requireSwapWaitsForDelivery(o.pending[0].text)
+	o.requireSwapRejectsDeadLetters(o.pending[0].text)
 	o.pending[0].text = strings.Replace(o.pending[0].text, "COMMIT;", "RESET ROLE; "+ledgerTrigger+"; COMMIT;", 1)
 	o.next()
 	o.AwaitWrites() // which are not published yet
@@ -170,6 +171,18 @@ func (o *production) requireSwapWaitsForDelivery(script string) {
 	o.startRelay(start)
 	o.standby = &proctest.Relay{Proc: o.startProgram(start)}
 	o.standby.Listening(o.t).Await(o.t, 0, "waiting for the replication slot")
+}
+
+// requireSwapRejectsDeadLetters runs the script with an open dead letter, and then discards that event.
+func (o *production) requireSwapRejectsDeadLetters(script string) {
+	const invalidType = "not a topic"
+	o.writeOrderEvents(invalidType, 1)
+	if output, code := o.Shell(script); code == 0 || !strings.Contains(output, "open dead letters") {
+		o.t.Fatalf("exit code %d with an open dead letter:\n%s", code, output)
+	}
+	o.AwaitDelivery()
+	o.Exec(`DELETE FROM outbox WHERE aggregatetype = $1`, o.AggregateType(invalidType))
+	o.Await(`SELECT NOT bool_or(state ? 'dead') FROM outbox_relay`)
 }
 
 func (o *production) removeRelay() {
