@@ -60,7 +60,7 @@ TESTS_AT_ONCE    ?= 6
 listed       = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' $(1)))$$'
 PRODUCT      = ./router/kafka ./internal/pruner/prune ./replication/... $$($(GO) list ./... | grep -v /test/)
 packages_of  = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' $(1))
-DELIVERY     = ./test/recovery ./test/exactlyonce ./test/e2e ./test/database
+DELIVERY     = ./test/recovery ./test/exactlyonce ./test/e2e ./test/database ./test/deadletters
 CONCURRENT   = ./router/kafka ./replication/... ./internal/engine/... ./internal/progress/...
 # The suites that have no part of make qualify to themselves.
 OTHER_SUITES = $(DELIVERY) $$($(GO) list ./test/... | grep -vE '/test/(compat|golden|deploy|upgrade)(/|$$)')
@@ -85,7 +85,7 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 
 # CI runs the next three targets after make check and make test.
 .PHONY: delivery
-delivery: prepare ## Run the tests of delivery, recovery and exactly-once that make test leaves out
+delivery: prepare ## Run the tests of delivery, recovery, dead letters and exactly-once that make test leaves out
 	@$(TEST) -count=1 -skip $(call listed,test/quick.txt) $(DELIVERY)
 
 .PHONY: race-short
@@ -94,7 +94,7 @@ race-short: ## Run the concurrent packages' tests that need no server, with the 
 
 .PHONY: upgrade
 upgrade: prepare ## Check the released interfaces, and upgrade from and roll back to the previous release
-	@$(TEST) -count=1 -run '^TestReleased|PreviousRelease' -skip '^TestReleasedUnits$$' ./test/upgrade
+	@$(TEST) -count=1 -run '^TestRelease|PreviousRelease' -skip '^TestReleasedUnits$$' ./test/upgrade
 
 # The parts run one after another, because several depend on a quiet machine. A failure does not stop the later ones.
 PARTS ?= race releases compat packaging brokers patroni partitions timed soak-release
