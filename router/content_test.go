@@ -50,7 +50,6 @@ func (v variant) has(option variant) bool { return v&option != 0 }
 func (v variant) options(f format) router.Options {
 	o := router.DefaultOptions()
 	o.TopicPrefix, o.ValueConverter = "shop", f.converter
-	*recordrules.Of(&o) = recordrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed}
 	if v.has(inEnvelope) {
 		o.AdditionalPlacement = "type:envelope"
 	}
@@ -79,6 +78,7 @@ func (v variant) route(t *testing.T, f format, payload string) (*router.Record, 
 	if err != nil {
 		t.Fatal(err)
 	}
+	*recordrules.Of(r) = recordrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed}
 	rec := new(router.Record)
 	if v.has(asMessage) {
 		content := `{"id": "1", "aggregatetype": "Order", "aggregateid": "1", "type": "Placed", "payload": ` + payload + `}`

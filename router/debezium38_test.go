@@ -21,10 +21,17 @@ func TestColumnTypesThatChangedInDebezium38(t *testing.T) {
 		false: `{"payload":"{}","bit":true,"varbit":true,"enums":null}`,
 		true:  `{"payload":"{}","bit":true,"varbit":"AQ==","enums":["x",null]}`,
 	} {
-		p := plan(t, table, func(o *router.Options) {
-			o.ValueConverter, o.AdditionalPlacement = jsonPlain, "bit:envelope,varbit:envelope,enums:envelope"
-			recordrules.Of(o).Debezium38 = debezium38
-		})
+		o := router.DefaultOptions()
+		o.ValueConverter, o.AdditionalPlacement = jsonPlain, "bit:envelope,varbit:envelope,enums:envelope"
+		r, err := router.New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		recordrules.Of(r).Debezium38 = debezium38
+		p, err := r.Bind(table)
+		if err != nil {
+			t.Fatal(err)
+		}
 		var rec router.Record
 		if err := p.Route(row(uuid, "Order", "1", "Placed", "{}", "1", "1", "{x,NULL}"), now, &rec); err != nil || string(rec.Value) != want {
 			t.Errorf("got %s, %v; want %s", rec.Value, err, want)

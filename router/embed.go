@@ -2,22 +2,10 @@ package router
 
 import (
 	"encoding/json"
-	"fmt"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
-
-// checkEmbed rejects expand.json.failure=embed for converters that need a schema, which an embedded payload lacks.
-func (o *Options) checkEmbed() error {
-	if !recordrules.Of(o).Embed || (o.ValueConverter.Name == "json" && !o.ValueConverter.SchemasEnable) {
-		return nil
-	}
-	return fmt.Errorf("%s: embed requires %s and %s", repair.Option("expand.json.failure"),
-		repair.Setting("value.converter", "json"), repair.Setting("value.converter.schemas.enable", "false"))
-}
 
 // embeddable reports whether text can be copied into a record without making that invalid JSON.
 func embeddable(text []byte) bool { return utf8.Valid(text) && json.Valid(text) }
@@ -37,7 +25,7 @@ func (s *settings) expandAroundPayload(content []byte) (_ *schema.Schema, _ sche
 	if err != nil {
 		return nil, schema.Value{}, false
 	}
-	inferred, v, why := s.message.Expand(others)
+	inferred, v, why := s.message.expand(others)
 	if why != "" {
 		return nil, schema.Value{}, false
 	}

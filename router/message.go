@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -40,8 +39,8 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 	if !utf8.Valid(content) {
 		return errors.New("the message content is not UTF-8")
 	}
-	s, v, why := r.settings.message.Expand(content)
-	if why != "" && recordrules.Of(&r.settings.Options).Embed {
+	s, v, why := r.settings.message.expand(content)
+	if why != "" && r.settings.rules.Embed {
 		if around, fields, ok := r.settings.expandAroundPayload(content); ok {
 			s, v, why = around, fields, ""
 		}

@@ -63,11 +63,7 @@ type Options struct {
 	// MaxRecordBytes stops the expansion of JSON that is far too large for a record of this
 	// size. 0 means no limit.
 	MaxRecordBytes int
-
-	recordRules
 }
-
-type recordRules = recordrules.Holder
 
 // ContextHeader is a header of the same text on every record.
 type ContextHeader struct{ Key, Value string }
@@ -104,34 +100,34 @@ func (o *Options) Columns() schema.Columns {
 // Validate reports every mistake in the options at once, each with the option's
 // name, also those that Debezium finds only at the first record.
 func (o *Options) Validate() error {
-	_, err := compile(*o)
+	_, err := compile(*o, &recordrules.Rules{})
 	return err
 }
 
 // Enveloped reports whether a column is placed in an envelope, which the values then are.
 func (o *Options) Enveloped() bool {
-	s, err := compile(*o)
+	s, err := compile(*o, &recordrules.Rules{})
 	return err == nil && s.enveloped
 }
 
 // settings are Options made ready for use.
 type settings struct {
 	Options
+	rules         *recordrules.Rules
 	additional    []placement
 	ignoreMissing bool
 	enveloped     bool // at least one column is placed in the envelope
 	onUpdate      string
 	topics        *topics
-	expander      *schema.Expander // nil unless payloads are expanded
-	message       schema.Expander  // of the messages that stand for rows
+	expander      *expander // nil unless payloads are expanded
+	message       expander  // of the messages that stand for rows
 	context       []Header
 }
 
 // compile checks the options and prepares what can be prepared.
-func compile(o Options) (*settings, error) {
-	s := &settings{Options: o, message: schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}}
-	*recordrules.Of(&s.message) = *recordrules.Of(&o)
-	*recordrules.Of(&s.Types) = *recordrules.Of(&o)
+func compile(o Options, rules *recordrules.Rules) (*settings, error) {
+	s := &settings{Options: o, rules: rules}
+	s.message = expander{schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}, rules}
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},
@@ -154,10 +150,10 @@ func compile(o Options) (*settings, error) {
 	s.ignoreMissing = missing == "ignore"
 	s.onUpdate, err = choose("table.op.invalid.behavior", o.OpInvalidBehavior)
 	errs = append(errs, err)
-	s.expander, err = o.expander()
+	s.expander, err = o.expander(rules)
 	_, errColumns := choose("column.name.adjustment.mode", o.ColumnNameAdjustment)
 	_, errSchemas := choose("schema.name.adjustment.mode", o.SchemaNameAdjustment)
-	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.checkEmbed(), o.Types.Validate())
+	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.Types.Validate())
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -186,22 +182,21 @@ func (o *Options) contextHeaders() ([]Header, error) {
 }
 
 // expander prepares JSON expansion, or returns nil if it is off.
-func (o *Options) expander() (*schema.Expander, error) {
+func (o *Options) expander(rules *recordrules.Rules) (*expander, error) {
 	null, errNull := choose("table.json.payload.null.behavior", o.JSONPayloadNull)
 	empty, errEmpty := choose("table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray)
 	names, errNames := choose("field.name.adjustment.mode", o.FieldNameAdjustment)
 	if err := errors.Join(errNull, errEmpty, errNames); err != nil || !o.ExpandJSONPayload {
 		return nil, err
 	}
-	x := &schema.Expander{
+	x := schema.Expander{
 		PayloadColumnName: o.EventPayload,
 		NullAsBytes:       null == "optional_bytes",
 		EmptyAsStrings:    empty == "optional_string",
 		AdjustFieldName:   fieldNamers[names],
 		MaxRecordBytes:    o.MaxRecordBytes,
 	}
-	*recordrules.Of(x) = *recordrules.Of(o)
-	return x, nil
+	return &expander{x, rules}, nil
 }
 
 func (o *Options) checkConverters() error {

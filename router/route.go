@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -170,7 +169,7 @@ type valueWriter struct {
 	payload   field
 	conv      schema.Converter
 	tombstone bool // route.tombstone.on.empty.payload
-	expander  *schema.Expander
+	expander  *expander
 	interner  *schema.Interner
 	envelope  *envelope
 
@@ -237,8 +236,8 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 		rec.Unexpanded = schema.NotText
 		return s, v
 	}
-	inferred, expanded, why := w.expander.Expand(v.Bytes)
-	if why != "" && recordrules.Of(w.expander).Embed && embeddable(v.Bytes) {
+	inferred, expanded, why := w.expander.expand(v.Bytes)
+	if why != "" && w.expander.rules.Embed && embeddable(v.Bytes) {
 		return s, embedded(v.Bytes)
 	}
 	if rec.Unexpanded = why; why != "" {
@@ -319,7 +318,7 @@ func (p *Plan) bindKey() (*keyWriter, error) {
 	s := &schema.Schema{Type: schema.TypeStruct, Name: p.settings.schemaName(p.rel) + ".Key"}
 	w := &keyWriter{}
 	for _, i := range p.rel.PrimaryKey() {
-		codec, err := schema.Bind(&p.rel.Columns[i], p.settings.Types)
+		codec, err := p.settings.codec(&p.rel.Columns[i])
 		if err != nil {
 			return nil, err
 		}

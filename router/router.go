@@ -8,12 +8,15 @@ package router
 import (
 	"fmt"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Router routes the rows of outbox tables. It and its Plans belong to one
 // goroutine.
 type Router struct {
+	recordRules
+
 	settings  *settings
 	interner  schema.Interner
 	envelopes envelopeStore
@@ -25,11 +28,12 @@ type Router struct {
 // New checks the options and returns a Router. The error joins every mistake,
 // as Options.Validate does.
 func New(o Options) (*Router, error) {
-	s, err := compile(o)
-	if err != nil {
+	r := new(Router)
+	var err error
+	if r.settings, err = compile(o, recordrules.Of(r)); err != nil {
 		return nil, err
 	}
-	return &Router{settings: s}, nil
+	return r, nil
 }
 
 // OnUpdate is table.op.invalid.behavior: warn, error or fatal. Inserts are events, deletes and
@@ -92,7 +96,7 @@ func (s *settings) column(rel *schema.Relation, name string) (field, error) {
 	if i < 0 {
 		return field{}, fmt.Errorf("there is no column %q", name)
 	}
-	codec, err := schema.Bind(&rel.Columns[i], s.Types)
+	codec, err := s.codec(&rel.Columns[i])
 	if err != nil {
 		return field{}, err
 	}

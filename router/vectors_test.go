@@ -184,6 +184,7 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 		o.configErr = err
 		return o
 	}
+	*recordrules.Of(r) = v.rules
 	if v.Op == "u" {
 		o.update = r.OnUpdate()
 		return o
@@ -202,7 +203,6 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 func (v *vector) options() (router.Options, error) {
 	o := router.DefaultOptions()
 	o.TopicPrefix = "srv"
-	*recordrules.Of(&o) = v.rules
 	texts := map[string]*string{
 		"table.field.event.id": &o.EventID, "table.field.event.key": &o.EventKey, "table.field.event.type": &o.EventType,
 		"table.field.event.payload": &o.EventPayload, "table.field.event.timestamp": &o.EventTimestamp,

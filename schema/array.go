@@ -6,12 +6,10 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
-
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 )
 
 // arrayKind is an array of elem's type.
-func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
+func (o typeRules) arrayKind(col, elem *Column) (kind, error) {
 	switch elem.TypeOID {
 	case oidMoney, pgtype.NameOID, pgtype.IntervalOID, pgtype.VarbitOID, pgtype.XMLOID, pgtype.PointOID: // also with include.unknown.datatypes
 		return kind{}, &UnsupportedError{Column: col.Name, Type: col.TypeText(), Omitted: true}
@@ -37,7 +35,7 @@ func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
 		a.delimiter = ';'
 	}
 	isEnum := elem.Type != nil && elem.Type.Kind == 'e'
-	if k.unknown || elem.TypeOID == pgtype.TSVectorOID || (isEnum && !recordrules.Of(&o).Debezium38) {
+	if k.unknown || elem.TypeOID == pgtype.TSVectorOID || (isEnum && !o.Debezium38) {
 		items.Optional = false
 		a.nullAsWhole = true
 	}
@@ -47,7 +45,7 @@ func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
 
 // elementKind is what an array's elements are: Debezium does not know a domain's
 // base type there.
-func (o TypeOptions) elementKind(elem *Column) (kind, error) {
+func (o typeRules) elementKind(elem *Column) (kind, error) {
 	if elem.Type != nil && elem.Type.Base != nil {
 		return o.unknownKind(elem)
 	}

@@ -17,11 +17,7 @@ type Expander struct {
 	// MaxRecordBytes stops an expansion that is far too large for a record of this size.
 	// 0 means no limit.
 	MaxRecordBytes int
-
-	recordRules
 }
-
-type recordRules = recordrules.Holder
 
 // expansion is the state of one call to Expand.
 type expansion struct {
@@ -49,10 +45,14 @@ const (
 // Expand infers a schema from a payload and converts it. If it fails, the text
 // is sent as it is, with its column's schema.
 func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
+	return x.expand(text, recordrules.Rules{})
+}
+
+func (x *Expander) expand(text []byte, rules recordrules.Rules) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}
-	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: recordrules.Of(x).Debezium38}
+	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: rules.Debezium38}
 	s, v, why := e.run(text)
 	if e.budget.exceeded() {
 		return nil, Value{}, TooLarge

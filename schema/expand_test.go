@@ -96,13 +96,14 @@ func TestExpansionLimits(t *testing.T) {
 		"long array":                     {`{"a":[` + numbered(`%d`, 110_000) + `]}`, schema.TooLarge},
 		"deep nesting":                   {strings.Repeat(`{"a":`, 1001) + "1" + strings.Repeat("}", 1001), schema.NotJSON},
 	} {
-		for _, rules := range []recordrules.Rules{{}, {Debezium38: true}} {
-			x := schema.Expander{MaxRecordBytes: 100_000}
-			*recordrules.Of(&x) = rules
-			out, why := expandToJSON(t, x, []byte(test.payload))
-			if why != test.want || why == "" && string(out) != test.payload {
-				t.Errorf("%s, %+v: got %d bytes and %q, want %q", name, rules, len(out), why, test.want)
-			}
+		x := schema.Expander{MaxRecordBytes: 100_000}
+		out, why := expandToJSON(t, x, []byte(test.payload))
+		if why != test.want || why == "" && string(out) != test.payload {
+			t.Errorf("%s: got %d bytes and %q, want %q", name, len(out), why, test.want)
+		}
+		_, _, why = recordrules.From(schema.Interner{}).Expand(&x, []byte(test.payload), recordrules.Rules{Debezium38: true})
+		if why != test.want {
+			t.Errorf("%s, as Debezium 3.8: got %q, want %q", name, why, test.want)
 		}
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
-
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 )
 
 // TypeOptions are the connector's options that change what a column's value
@@ -22,8 +20,6 @@ type TypeOptions struct {
 	IntervalHandling    string // interval.handling.mode
 	MoneyFractionDigits int    // money.fraction.digits: 2 in Debezium
 	IncludeUnknown      bool   // include.unknown.datatypes
-
-	recordRules
 }
 
 // Choices are the values that each enumeration can have, by its option; the default is the first.
@@ -89,7 +85,7 @@ var simpleKinds = map[uint32]kind{
 }
 
 // kindOf decides what a column's values are.
-func (o TypeOptions) kindOf(col *Column) (kind, error) {
+func (o typeRules) kindOf(col *Column) (kind, error) {
 	if k, ok := simpleKinds[col.TypeOID]; ok {
 		return k, nil
 	}
@@ -107,7 +103,7 @@ func (o TypeOptions) kindOf(col *Column) (kind, error) {
 	case pgtype.IntervalOID:
 		return o.intervalKind()
 	case pgtype.BitOID, pgtype.VarbitOID:
-		if col.TypeMod == 1 && (col.TypeOID == pgtype.BitOID || !recordrules.Of(&o).Debezium38) {
+		if col.TypeMod == 1 && (col.TypeOID == pgtype.BitOID || !o.Debezium38) {
 			return kind{schema: Schema{Type: TypeBoolean}, decode: decodeBit}, nil
 		}
 		return bitsKind(col.TypeMod), nil
@@ -129,7 +125,7 @@ func (o TypeOptions) kindOf(col *Column) (kind, error) {
 
 // userKind is a type that an extension or a user made, as far as the catalog
 // told about it.
-func (o TypeOptions) userKind(col *Column) (kind, error) {
+func (o typeRules) userKind(col *Column) (kind, error) {
 	t := col.Type
 	switch {
 	case t == nil:
@@ -201,11 +197,13 @@ type Codec struct {
 
 // Bind chooses the Codec for a column. It fails, naming the column and its type,
 // if records could not be what Debezium sends for that type.
-func Bind(col *Column, opt TypeOptions) (*Codec, error) {
+func Bind(col *Column, opt TypeOptions) (*Codec, error) { return typeRules{TypeOptions: opt}.bind(col) }
+
+func (o typeRules) bind(col *Column) (*Codec, error) {
 	if col.Codec != nil {
 		return col.Codec, nil
 	}
-	k, err := opt.kindOf(col)
+	k, err := o.kindOf(col)
 	if err != nil {
 		return nil, err
 	}

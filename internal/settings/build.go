@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
@@ -50,6 +51,9 @@ func (s *Settings) Routing() (pipeline.Options, error) {
 	var errRouter error
 	routing.Routing = s.RouterOptions()
 	routing.Router, errRouter = router.New(routing.Routing)
+	if errRouter == nil {
+		*recordrules.Of(routing.Router) = s.recordRules()
+	}
 	after, errTransforms := s.transforms()
 	if after != nil {
 		routing.After = after.Apply

@@ -156,9 +156,8 @@ func (s *Settings) checkHeaders() error {
 func (s *Settings) checkRouter() error {
 	o := &s.Router
 	o.KeyConverter, o.ValueConverter, o.HeaderConverter = s.converters[0].schema(), s.converters[1].schema(), s.converters[2].schema()
-	*recordrules.Of(o) = recordrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
 	s.Relay.Errors.FailUnexpanded = s.expandFailure == "fail"
-	if err := o.Validate(); err != nil {
+	if err := errors.Join(o.Validate(), s.checkEmbed()); err != nil {
 		return err
 	}
 	topic := s.Targets().Fixed
@@ -169,6 +168,20 @@ func (s *Settings) checkRouter() error {
 		return fmt.Errorf("route.topic.replacement: always produces an invalid topic name: %w", err)
 	}
 	return nil
+}
+
+// recordRules are the options that router.Options has no field for.
+func (s *Settings) recordRules() recordrules.Rules {
+	return recordrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
+}
+
+// checkEmbed rejects expand.json.failure=embed for converters that need a schema, which an embedded payload lacks.
+func (s *Settings) checkEmbed() error {
+	if values := s.Router.ValueConverter; !s.recordRules().Embed || (values.Name == "json" && !values.SchemasEnable) {
+		return nil
+	}
+	return fmt.Errorf("expand.json.failure: embed requires %s and %s",
+		repair.Setting("value.converter", "json"), repair.Setting("value.converter.schemas.enable", "false"))
 }
 
 // Targets says which topics events can go to. A transform may change a topic's name, so with one nobody knows.

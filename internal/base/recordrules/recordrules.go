@@ -15,3 +15,11 @@ func (h *Holder) rules() *Rules { return &h.held }
 
 // Of returns the rules of a struct that embeds a Holder.
 func Of(holder interface{ rules() *Rules }) *Rules { return holder.rules() }
+
+// Provider makes the methods of an unexported type T available within this module. It is embedded like Holder.
+type Provider[T any] struct{}
+
+func (Provider[T]) provided() (zero T) { return zero }
+
+// From returns the T of a struct that embeds a Provider.
+func From[T any](provider interface{ provided() T }) T { return provider.provided() }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -117,6 +118,7 @@ func (o *Options) bindWithout(added []string, rel *schema.Relation) (*table, err
 	if older.Router, err = router.New(older.Routing); err != nil {
 		return nil, err
 	}
+	*recordrules.Of(older.Router) = *recordrules.Of(o.Router)
 	return older.bindTable(rel)
 }
 
