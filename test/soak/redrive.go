@@ -29,7 +29,7 @@ func (p *plan) drawRedrives(r *rand.Rand) {
 	d := p.deployment
 	p.types, p.late, d.tenants, d.deadLetters = 1, false, min(d.tenants, 1), false
 	p.load.RowsPerSecond, p.load.HugeShare, p.load.LargestPayload = min(p.load.RowsPerSecond, 300), 0, 0
-	d.oversizedEvery = []int{100, 25, 4}[r.IntN(3)]
+	d.oversizedEvery = []int{100, 25, 6}[r.IntN(3)]
 	p.options = append(p.options, "-max.request.size", fmt.Sprint(relayRequestSize))
 	d.deadLettersExpire = r.IntN(2) == 0
 	if p.draws(secondRelayDown) {
@@ -39,10 +39,11 @@ func (p *plan) drawRedrives(r *rand.Rand) {
 	}
 }
 
-// oversizeEventsSQL pads some events of the load before the ledger copies them.
+// oversizeEventsSQL pads some events of the load before the ledger copies them. Only those have the member pad.
+// It reads no other column, because actions change their types.
 func (d *deployment) oversizeEventsSQL() string {
 	return fmt.Sprintf(`CREATE FUNCTION oversize() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-			IF NEW.position %% %d = 0 AND NEW.aggregateid LIKE 'key-%%' THEN
+			IF NEW.payload ? 'pad' AND random() * %d < 1 THEN
 				NEW.payload = NEW.payload || jsonb_build_object('pad', repeat('x', %d));
 			END IF;
 			RETURN NEW; END $$;
@@ -103,7 +104,7 @@ func redriveUnderLoad(ctx context.Context, r *round, f fault) error {
 // The event of another key follows, because a checkpoint keeps the newest row anyway.
 func (r *round) writeLastDeadLetter(ctx context.Context) error {
 	return r.exec(ctx, `INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
-		SELECT $1, key || pg_current_xact_id(), 'Changed', jsonb_build_object('version', version, 'pad', repeat('x', size))
+		SELECT $1, key || pg_current_xact_id(), 'Changed', jsonb_build_object('version', version, 'filler', repeat('x', size))
 		FROM (VALUES ('dead ', 1, 0), ('dead ', 2, $2::int), ('dead ', 3, 0), ('newest ', 1, 0)) events(key, version, size)`, r.types[0], relayRequestSize)
 }
 
