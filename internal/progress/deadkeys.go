@@ -14,7 +14,7 @@ import (
 
 // KeptDeadLetters describes the open dead letters of one table, as far as the pruner reads them.
 type KeptDeadLetters struct {
-	First int64 // the lowest position; 0 if none is open
+	First int64 // the lowest position
 	Last  int64
 	Count int
 }
@@ -57,9 +57,11 @@ func (s Store) before(limitSQL string) string {
 	return fmt.Sprintf(`coalesce(%s < %s, true)`, replication.Quote(s.Position), limitSQL)
 }
 
-// IsDeadLetter reports whether any relay has recorded a position of a table as a dead letter.
-func (s Store) IsDeadLetter(ctx context.Context, conn *pgx.Conn, table uint32, position int64) (recorded bool, _ error) {
-	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM `+s.selectSQL("outbox::oid", "outbox = $1::oid")+` p WHERE `+deadSQL+` @> $2::int8)`,
+// KeptAsDeadLetter reports whether any relay has recorded a position of a table as a dead letter. Position 0 always
+// counts: the rows that predate the column share it, and any later row may be kept for one of their keys.
+func (s Store) KeptAsDeadLetter(ctx context.Context, conn *pgx.Conn, table uint32, position int64) (recorded bool, _ error) {
+	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM `+s.selectSQL("outbox::oid", "outbox = $1::oid")+` p
+		WHERE `+deadSQL+` && int8multirange(int8range(0, 1), int8range($2::int8, $2::int8 + 1)))`,
 		table, position).Scan(&recorded)
 	if err != nil {
 		return false, fmt.Errorf("read the open dead letters in %s: %w", s.Table, err)

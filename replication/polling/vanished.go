@@ -160,7 +160,7 @@ func (s *Source) explainDeletions(ctx context.Context, o *outbox, now cursor.Act
 		return nil
 	}
 	return pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error {
-		kept, err := s.store.IsDeadLetter(ctx, s.conn, o.numbered.Origin.Table, o.read.Vacated()+1)
+		kept, err := s.store.KeptAsDeadLetter(ctx, s.conn, o.numbered.Origin.Table, o.read.Vacated()+1)
 		if kept {
 			o.vanished.forgetDeletions(now)
 		}
