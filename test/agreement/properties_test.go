@@ -457,9 +457,9 @@ const unstampedSQL = `SELECT current_setting('server_version_num')::int < 150000
 	OR EXISTS (SELECT FROM pg_stat_replication_slots WHERE slot_name = '$db' AND stats_reset IS NULL)`
 
 // prune runs one complete pass. A pruner that cannot stamp the slot does not recognize it after another state's checkpoint has moved it.
-func (w *world) prune() (result outcome) {
+func (w *world) prune(options ...string) (result outcome) {
 	wait.Until(w.t, timeout, "the pruner recognizes the slot", func(context.Context) error {
-		out, code := w.run("", append([]string{"outbox-pruner", "-once"}, w.prunerArgs()...)...)
+		out, code := w.run("", slices.Concat([]string{"outbox-pruner", "-once"}, w.prunerArgs(), options)...)
 		result = outcome{works: code == 0, code: code, cause: loggedErrors(out)}
 		if code == 1 && strings.Contains(result.cause, "may have been recreated") && w.holds(unstampedSQL) {
 			return errors.New(result.cause)

@@ -139,7 +139,7 @@ func (s *script) operate(want *behavior) behavior {
 	}
 	b.relayOutput = loggedErrors(running.Stderr())
 	if b.delivers() && !s.deployment.noPruner {
-		b.pruned, b.prunerOutput = s.prunedTables(want)
+		b.pruned, b.prunerOutput = s.prunedTables(running, want)
 	}
 	b.backlog = s.backlog(before, want, running)
 	b.logins = log.logins()
@@ -197,7 +197,9 @@ func (s *script) probe(running *proctest.Relay, want *behavior) map[string]strin
 	// A relay that cannot deliver every outbox is ready only until it notices that, which may be at once.
 	partial := want != nil && len(want.records) < len(s.tables)
 	s.poll(want, func(ctx context.Context) bool {
-		if events == nil && (isReady(ctx, running) || (partial && strings.Contains(running.Stderr(), `"message":"streaming"`))) {
+		withholds := want == nil && withholdsATable(running)
+		started := (partial || withholds) && strings.Contains(running.Stderr(), `"message":"streaming"`)
+		if events == nil && (started || isReady(ctx, running)) {
 			events = s.writeByTable()
 		}
 		s.consume()
@@ -206,10 +208,19 @@ func (s *script) probe(running *proctest.Relay, want *behavior) map[string]strin
 				records[table] = record
 			}
 		}
-		complete := events != nil && (len(records) == len(events) || (want != nil && len(records) >= len(want.records)))
-		return complete || !running.Running()
+		expected := len(events)
+		if want != nil {
+			expected = min(expected, len(want.records))
+		} else if withholds {
+			expected = max(expected-1, 1)
+		}
+		return (events != nil && len(records) >= expected) || !running.Running()
 	})
 	return records
+}
+
+func withholdsATable(running *proctest.Relay) bool {
+	return strings.Contains(running.Stderr(), "some outbox tables cannot be polled; polling the others")
 }
 
 func isReady(ctx context.Context, running *proctest.Relay) bool {
@@ -280,8 +291,12 @@ func (s *script) backlog(events int, want *behavior, running *proctest.Relay) (d
 
 // prunedTables returns the outboxes from which the pruner deletes a new event, and its last errors. Any new event
 // will do, because rows that precede the first pass, or that are written during a mode switch, may lack a proof.
-func (s *script) prunedTables(want *behavior) (pruned []string, output string) {
-	result := s.prune()
+func (s *script) prunedTables(running *proctest.Relay, want *behavior) (pruned []string, output string) {
+	var options []string
+	if withholdsATable(running) && (want == nil || len(want.pruned) == 0) {
+		options = []string{"-confirm.timeout=3s"} // the relay never catches up on that table
+	}
+	result := s.prune(options...)
 	rounds := []map[string]int{s.writeByTable()}
 	deadline := time.Now().Add(timeout)
 	for result.works && len(pruned) < len(rounds[0]) {
@@ -292,7 +307,7 @@ func (s *script) prunedTables(want *behavior) (pruned []string, output string) {
 			break
 		}
 		rounds = append(rounds, s.writeByTable()) // the newest row stays
-		result, pruned = s.prune(), nil
+		result, pruned = s.prune(options...), nil
 		for table := range rounds[0] {
 			var payloads []string
 			for _, events := range rounds {
