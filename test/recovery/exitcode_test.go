@@ -68,3 +68,30 @@ func TestStopWithAnOutdatedCheckpointAnnouncesDuplicates(t *testing.T) {
 	relay.Send(t, syscall.SIGTERM)
 	relay.MustEnd(t, 4, "sent again")
 }
+
+// PostgreSQL has not noticed the lost connection, so the relay waits for the slot like a standby, but nobody else leads.
+func TestStopBehindTheOwnWalsenderAnnouncesDuplicates(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
+	relay, path := relayBehindProxy(t, d)
+	awaitMode(t, relay, "replication")
+	d.SetKafkaDown(true)
+	d.Exec(d.InsertSQL())
+	relay.AwaitUnacked(t, len(d.Committed()))
+	walsender := deployment.Query[int](d, `SELECT active_pid FROM pg_replication_slots`)
+	signal := func(s syscall.Signal) {
+		if err := syscall.Kill(walsender, s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	d.SetKafkaDown(false)
+	d.AwaitDelivery()
+
+	mark := relay.Mark()
+	path.Cut(faultproxy.RST)
+	relay.Await(t, mark, "waiting for the replication slot")
+	relay.Send(t, syscall.SIGTERM)
+	relay.MustEnd(t, 4, "sent again")
+}

@@ -41,6 +41,7 @@ type history struct {
 	hadSession  bool // as the leader or as a standby
 	established bool // the configuration has worked once
 
+	walsender    int32     // of the last session, or 0
 	standbySince time.Time // zero unless the current attempt waits for another relay
 }
 
@@ -58,9 +59,13 @@ func newHistory(monitor *health.Monitor, mode polling.Mode, log zerolog.Logger) 
 // after a failed session, the holder of the slot may be that session's own walsender.
 const standbySettleTime = 2 * time.Second
 
-// standby records that another relay is responsible for all events now.
+// standby records that another relay is responsible for all events now, unless the slot is only held by
+// the walsender of this relay's lost session.
 func (h *history) standby(pid int32, name string) {
-	h.hadSession, h.established, h.undelivered, h.unrecorded = true, true, 0, false
+	h.hadSession, h.established = true, true
+	if pid == 0 || pid != h.walsender {
+		h.undelivered, h.unrecorded = 0, false
+	}
 	h.monitor.Standby(pid, name)
 	if h.standbySince.IsZero() {
 		h.standbySince = time.Now()
@@ -81,9 +86,7 @@ func (h *history) progressed() {
 func (h *history) sessionEnded(kind source.Kind, result sessionResult, err error) {
 	h.hadSession, h.opened, h.standbySince = true, true, time.Time{}
 	h.undelivered = max(h.undelivered-result.acked, result.unacked)
-	if kind != source.KindSnapshot {
-		h.unrecorded = (h.unrecorded || result.acked > 0) && !result.recorded
-	}
+	h.unrecorded = (h.unrecorded || result.acked > 0) && !result.recorded
 	// A snapshot can open and still fail on its configuration, such as snapshot.where.
 	readRows := result.acked+result.unacked > 0 && replication.ClassOf(err) == replication.Transient
 	h.established = h.established || kind != source.KindSnapshot || readRows

@@ -37,5 +37,5 @@ func (s *stream) ResumesAfter(position uint64) bool {
 	return s.state.position.Load() >= position && !s.progress.HasUnstoredRows()
 }
 
-// ResumesAfter implements Source. A snapshot has no position.
-func (s *Snapshot) ResumesAfter(uint64) bool { return false }
+// ResumesAfter implements Source. A snapshot starts over unless it was finished.
+func (s *Snapshot) ResumesAfter(uint64) bool { return s.recorded }

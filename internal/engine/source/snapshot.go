@@ -30,6 +30,7 @@ type Snapshot struct {
 	report   *reporter
 	progress progressMeter
 	rows     uint64
+	recorded bool // PostgreSQL has stored that the snapshot is complete
 	complete bool
 }
 
@@ -153,6 +154,7 @@ func (s *Snapshot) Finish(ctx context.Context) error {
 		if err := s.session.FinishSnapshot(ctx); err != nil {
 			return err
 		}
+		s.recorded = true
 	}
 	now := time.Now()
 	s.progress.update(now, s.rows, 1)
