@@ -7,6 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 const (
@@ -64,6 +66,12 @@ func TestColumnsChangeTogetherWithTheirOptions(t *testing.T) {
 			want: []string{"r1 k x", "r2 k x"},
 		},
 		{
+			name: "last column renamed, and another added", ddl: outboxTable, into: "outbox",
+			migration: `ALTER TABLE outbox RENAME payload TO body; ` + addRegion,
+			options:   regionHeader + " -table.field.event.payload=body",
+			want:      []string{"r1 k x", "r2 k x north"},
+		},
+		{
 			name: "inheritance child", ddl: outboxTable + `; CREATE TABLE child () INHERITS (outbox)`, into: "child",
 			migration: addRegion, options: regionHeader,
 			want: []string{"r1 k x", "r2 k x north"},
@@ -113,6 +121,19 @@ func TestUncertainColumnsStopAtTheOldRow(t *testing.T) {
 		r.launch(t, entityKey).MustEnd(t, exitConfig, blame, "it lacks entity", "restart with the options of that time")
 		r.stream(t)
 		r.requireEvents(t, "r1 k x", "r2 k x")
+	})
+	t.Run("last column renamed, and an earlier one published", func(t *testing.T) {
+		t.Parallel()
+		const advice = "-table.field.additional.missing ignore"
+		server := pgtest.New(t, pgserver.Config{Major: max(15, pgtest.Shared(t).Major())})
+		r := newRigOn(t, server, outboxTable, addRegion, `ALTER TABLE outbox ADD secret text DEFAULT 'private'`,
+			`CREATE PUBLICATION outbox_relay FOR TABLE outbox (id, aggregatetype, aggregateid, type, payload, secret)`)
+		r.stream(t, "-slot.create").Stop(t)
+		execAt(t, r.db.DSN, eventIn("outbox", "r1"), `ALTER PUBLICATION outbox_relay SET TABLE outbox`,
+			`ALTER TABLE outbox RENAME secret TO note`, eventIn("outbox", "r2"))
+		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", advice)
+		r.stream(t, append(strings.Fields(advice), regionHeader)...)
+		r.requireEvents(t, "r1 k x", "r2 k x north")
 	})
 	t.Run("last column replaced", func(t *testing.T) {
 		t.Parallel()

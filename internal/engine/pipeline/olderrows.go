@@ -29,7 +29,7 @@ func (h *Handler) bindOlder(rel *schema.Relation, isChild bool, mismatch error) 
 	if current.Whole == nil || h.cfg.Routable(current.Whole) != nil {
 		return nil, stopAtColumns(mismatch, h.feed.mismatchAdvice(mismatch, false))
 	}
-	if renamed := withCurrentNames(rel, &current, isChild); renamed != nil && h.cfg.Routable(current.Relation) == nil {
+	if renamed := h.withCurrentNames(rel, &current, isChild); renamed != nil && h.cfg.Routable(current.Relation) == nil {
 		if err := h.feed.Describe(renamed); err != nil { // constraints and defaults are found by name
 			return nil, err
 		}
@@ -74,7 +74,7 @@ func lackedBy(written, current *schema.Relation) (names []string) {
 }
 
 // withCurrentNames returns a copy of rel whose columns are named as they are now, or nil if that is not certain.
-func withCurrentNames(rel *schema.Relation, current *start.Table, isChild bool) *schema.Relation {
+func (h *Handler) withCurrentNames(rel *schema.Relation, current *start.Table, isChild bool) *schema.Relation {
 	if current.Relation == nil {
 		return nil
 	}
@@ -93,6 +93,12 @@ func withCurrentNames(rel *schema.Relation, current *start.Table, isChild bool) 
 	}
 	names, certain := dbstate.CurrentNames(current, written)
 	if !certain {
+		return nil
+	}
+	// If the last column was renamed and others follow it, the row may instead lack an earlier one that was unpublished.
+	last := len(names) - 1
+	mayBeShifted := last >= 0 && names[last] != written[last] && current.Relation.Index(names[last]) < len(current.Relation.Columns)-1
+	if mayBeShifted && dbstate.RepublishedSince(current, h.transaction.XID) {
 		return nil
 	}
 	for i, name := range names {

@@ -3,6 +3,7 @@ package dbstate
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,7 @@ type Publication struct {
 	named     map[uint32]bool
 	excepted  map[uint32]bool
 	limits    map[uint32]limits
+	listedBy  map[uint32]uint32 // the transaction that wrote a table's entry
 }
 
 // limits is what a publication leaves out of a table that it names.
@@ -57,7 +59,7 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, name string) (found *P
 	const relations = `ARRAY(SELECT prrelid FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid`
 	p := Publication{Name: name}
 	var listed, excepted []uint32
-	limited := "{}"
+	limited, listedBy := "{}", "{}"
 	var l selectList
 	l.add(&p.AllTables, "p.puballtables")
 	l.add(&p.Inserts, "p.pubinsert")
@@ -70,6 +72,8 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, name string) (found *P
 	major := Major(conn.PgConn().ParameterStatus("server_version"))
 	if major >= filterMajor {
 		l.add(&limited, "coalesce("+limitsSQL+", '{}')")
+		l.add(&listedBy, `(SELECT coalesce(jsonb_object_agg(r.prrelid, r.xmin::text::int8), '{}')::text
+			FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid)`)
 		l.add(&p.schemas, `ARRAY(SELECT n.nspname::text FROM pg_catalog.pg_publication_namespace s
 			JOIN pg_catalog.pg_namespace n ON n.oid = s.pnnspid WHERE s.pnpubid = p.oid)`)
 	}
@@ -82,7 +86,7 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, name string) (found *P
 	}
 	err = On(conn)(ctx, l.dst, func() error {
 		found, p.named, p.excepted = &p, setOf(listed), setOf(excepted)
-		return json.Unmarshal([]byte(limited), &p.limits)
+		return errors.Join(json.Unmarshal([]byte(limited), &p.limits), json.Unmarshal([]byte(listedBy), &p.listedBy))
 	}, l.sql()+"FROM pg_catalog.pg_publication p WHERE p.pubname = $1", name)
 	if err != nil {
 		return nil, fmt.Errorf("look up publication %q: %w", name, err)
@@ -127,6 +131,7 @@ type Entry struct {
 
 	columns   []string // nil without a column list
 	generated bool
+	listedBy  uint32 // 0 if the table cannot have a column list
 }
 
 // Entry judges a relation from Relations. A nil publication publishes nothing.
@@ -138,7 +143,7 @@ func (p *Publication) Entry(r Relation) Entry {
 	if e.Coverage != Published {
 		return e
 	}
-	e.generated = p.generated
+	e.generated, e.listedBy = p.generated, p.listedBy[r.OID]
 	if !slices.Contains(p.schemas, r.Schema) { // which overrides the table's own entry
 		e.Filter, e.columns = p.limits[r.OID].Filter, p.limits[r.OID].Columns
 	}
