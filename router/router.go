@@ -15,7 +15,7 @@ import (
 // Router routes the rows of outbox tables. It and its Plans belong to one
 // goroutine.
 type Router struct {
-	recordRules
+	recordRules //nolint:unused // read by recordrules.Of
 
 	settings  *settings
 	interner  schema.Interner

@@ -6,7 +6,7 @@ import (
 )
 
 // recordRules is embedded in Router. The relay sets the rules after New, before it binds a table.
-type recordRules = recordrules.Holder
+type recordRules = recordrules.Holder //nolint:unused // see Router
 
 var schemaWithRules = recordrules.From(schema.Interner{})
 

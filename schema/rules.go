@@ -1,3 +1,4 @@
+//nolint:unused // package router reaches these through recordrules.From, which the linter cannot follow
 package schema
 
 import "github.com/outbox-relay/outbox-relay/internal/base/recordrules"
