@@ -26,14 +26,24 @@ type DeadLetters struct {
 	everListed bool
 }
 
-// TrackDeadLetters makes each write of a relay's progress include what was added to the result.
-func TrackDeadLetters(c *Config) *DeadLetters {
-	c.deadLetters = &DeadLetters{
+// NewDeadLetters returns an empty DeadLetters.
+func NewDeadLetters() *DeadLetters {
+	return &DeadLetters{
 		listed:  make(chan struct{}, 1),
 		added:   map[uint32]cursor.Ranges{},
 		writing: map[uint32]cursor.Ranges{},
 	}
-	return c.deadLetters
+}
+
+// Tracking returns a Store whose writes of the progress include what was added to dead, which may be nil.
+func (s Store) Tracking(dead *DeadLetters) Store {
+	s.deadLetters = dead
+	return s
+}
+
+// DeadLetterReporter is an optional interface of a polling.Reporter, whose dead letters the poller then stores.
+type DeadLetterReporter interface {
+	DeadLetters() *DeadLetters
 }
 
 // Add must be called before the event counts as acknowledged. Otherwise, a checkpoint could cover the

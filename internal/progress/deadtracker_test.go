@@ -4,8 +4,7 @@ import "testing"
 
 func TestUnstoredDeadLettersAreBoundedAndComplete(t *testing.T) {
 	const table, count = 7, 1_000_000
-	var cfg Config
-	dead := TrackDeadLetters(&cfg)
+	dead := NewDeadLetters()
 	for i := range int64(count) {
 		if dead.Add(table, 2*i+1); i%30_000 == 0 {
 			dead.Unstored(table) // a write that fails
@@ -21,7 +20,7 @@ func TestUnstoredDeadLettersAreBoundedAndComplete(t *testing.T) {
 		}
 	}
 	dead.Add(table, 3*count)
-	StoreOf(&cfg).Committed(&StoredRow{oid: table})
+	Store{}.Tracking(dead).Committed(&StoredRow{oid: table})
 	if rest := dead.Unstored(table); rest.Count() != 1 {
 		t.Errorf("after the commit: %v, want only the position that was added during the write", rest)
 	}

@@ -17,7 +17,7 @@ func TestCommentOfConfigListsItsFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[polling.Config]()) {
-		if field.IsExported() && !regexp.MustCompile(`(?m)^//\t`+field.Name+` `).Match(source) {
+		if !regexp.MustCompile(`(?m)^//\t` + field.Name + ` `).Match(source) {
 			t.Errorf("the comment lacks the field %s", field.Name)
 		}
 	}

@@ -79,6 +79,9 @@ func Open(ctx context.Context, cfg Config, report Reporter) (*Source, error) {
 		batch:    batch{maxRows: rows, limit: rows, maxBytes: cmp.Or(cfg.BatchSize, 2<<20)},
 		handover: handover{caughtUp: make(chan struct{})},
 	}
+	if reporter, ok := report.(progress.DeadLetterReporter); ok {
+		s.store = s.store.Tracking(reporter.DeadLetters())
+	}
 	if err := s.open(ctx); err != nil {
 		s.Close() //nolint:errcheck // the first error counts
 		return nil, err

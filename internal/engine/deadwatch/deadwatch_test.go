@@ -34,8 +34,8 @@ func newRig(t *testing.T) *rig {
 			('relay', 'outbox', 10, '{"dead": "{[2,4),[7,8)}"}'), ('relay', 'tenant', 10, '{"dead": "{[1,2)}"}'),
 			('another', 'outbox', 10, '{"dead": "{[1,11)}"}')`)
 	cfg := progress.Config{Name: "relay", Progress: progress.DefaultProgress, Position: progress.DefaultPosition}
-	tracker := progress.TrackDeadLetters(&cfg)
-	r.Watcher = New(Config{Store: progress.StoreOf(&cfg), Tracker: tracker, Leads: func() bool { return r.leads }, Interval: time.Millisecond})
+	tracker := progress.NewDeadLetters()
+	r.Watcher = New(Config{Store: progress.StoreOf(&cfg).Tracking(tracker), Tracker: tracker, Leads: func() bool { return r.leads }, Interval: time.Millisecond})
 	r.conn = r.db.Connect(t)
 	return r
 }
@@ -127,6 +127,6 @@ func TestIdleWatcherNeverConnects(t *testing.T) {
 			t.Error("the watcher connects without a dead letter")
 			return nil, context.Canceled
 		}
-		New(Config{Dial: dial, Tracker: progress.TrackDeadLetters(new(progress.Config)), Interval: Interval}).Run(ctx)
+		New(Config{Dial: dial, Tracker: progress.NewDeadLetters(), Interval: Interval}).Run(ctx)
 	})
 }

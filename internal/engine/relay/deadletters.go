@@ -11,7 +11,7 @@ import (
 func (r *Relay) newDeadLetterWatcher() *deadwatch.Watcher {
 	return deadwatch.New(deadwatch.Config{
 		Dial:     r.cfg.Polling.Dial,
-		Store:    progress.StoreOf(r.cfg.Polling),
+		Store:    progress.StoreOf(r.cfg.Polling).Tracking(r.dead),
 		Tracker:  r.dead,
 		Leads:    func() bool { return r.current.Load() != nil },
 		Interval: deadwatch.Interval,
@@ -32,5 +32,5 @@ func (r *Relay) watchDeadLetters(ctx context.Context) (stop func()) {
 // StoreDeadLetters opens the dead letters of a resend, which stores no progress that could include them.
 // It also works after ctx is done, because an interrupted resend has made its dead letters all the same.
 func (r *Relay) StoreDeadLetters(ctx context.Context) error {
-	return progress.StoreDeadLetters(context.WithoutCancel(ctx), r.cfg.Polling)
+	return progress.StoreDeadLetters(context.WithoutCancel(ctx), r.cfg.Polling, r.dead)
 }

@@ -8,15 +8,26 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
+// deadLetterReporter gives a poller the relay's dead letters, for which the released polling.Config has no field.
+type deadLetterReporter struct {
+	leaseReporter
+	dead *progress.DeadLetters
+}
+
+var _ progress.DeadLetterReporter = deadLetterReporter{}
+
+func (r deadLetterReporter) DeadLetters() *progress.DeadLetters { return r.dead }
+
 // openPoller blocks until this relay holds the lease.
 func (m *Manager) openPoller(ctx context.Context, action Action, firstStart bool) (Source, error) {
-	polled, err := polling.Open(ctx, *m.effective.Polling, leaseReporter{m.report})
+	polled, err := polling.Open(ctx, *m.effective.Polling, deadLetterReporter{leaseReporter{m.report}, m.effective.DeadLetters})
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,8 @@ type Settings struct {
 	RecoverOffBy   string
 
 	PayloadColumn string // only for a warning about its type
+
+	DeadLetters *progress.DeadLetters // stored with the progress; nil unless a Relay has set it
 }
 
 // queryTimeout bounds connecting and querying.
@@ -46,7 +48,7 @@ func (s *Settings) Inspect(ctx context.Context) (State, error) {
 // inspect returns as much of the State as it has read, even with an error.
 func (s *Settings) inspect(ctx context.Context, conn *pgx.Conn) (State, error) {
 	state := State{Requested: s.Mode, Recover: s.Recover}
-	stored, err := progress.StoreOf(s.Polling).Summarize(ctx, conn)
+	stored, err := progress.StoreOf(s.Polling).Tracking(s.DeadLetters).Summarize(ctx, conn)
 	if errors.Is(err, progress.ErrUnreadable) {
 		slot, slotErr := querySlot(ctx, conn, s.Replication.Slot)
 		state.Slot = slot.state

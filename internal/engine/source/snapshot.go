@@ -26,7 +26,7 @@ type Snapshot struct {
 	snapshot Rows
 	session  *start.Session       // nil unless the snapshot precedes a stream
 	lock     *pgsession.Heartbeat // keeps other relays away; nil for a replay
-	stored   *progress.Config
+	settings Settings
 	report   *reporter
 	progress progressMeter
 	rows     uint64
@@ -41,7 +41,7 @@ func (m *Manager) Replay(snapshot Rows, expected int64) *Snapshot {
 }
 
 func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Session) *Snapshot {
-	s := &Snapshot{snapshot: snapshot, session: session, stored: m.effective.Polling, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
+	s := &Snapshot{snapshot: snapshot, session: session, settings: m.effective, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	if session != nil {
 		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
 	}
@@ -148,7 +148,7 @@ func (s *Snapshot) Finish(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, finishSnapshotTimeout)
 		defer cancel()
 		// The first checkpoint would store them too, but after a crash before it, nobody would read these rows again.
-		if err := progress.StoreDeadLetters(ctx, s.stored); err != nil {
+		if err := progress.StoreDeadLetters(ctx, s.settings.Polling, s.settings.DeadLetters); err != nil {
 			return err
 		}
 		if err := s.session.FinishSnapshot(ctx); err != nil {

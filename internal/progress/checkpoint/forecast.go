@@ -35,7 +35,7 @@ var ErrNoCheckpoint = repair.Sentinel(func() string {
 
 // Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
 func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready []*eligibility.Table) Forecast {
-	cfg := config{shared}
+	cfg := config{Config: shared}
 	rows, err := cfg.loadLive(ctx, conn)
 	if err != nil {
 		return Forecast{Risk: err}
@@ -50,7 +50,7 @@ func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready 
 // speaks against recovering a later loss. The error has the reason SlotLost if the next start
 // would exit despite a usable slot. It changes nothing.
 func CheckRecovery(ctx context.Context, shared progress.Config) error {
-	cfg := config{shared}
+	cfg := config{Config: shared}
 	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		forecast := cfg.predict(ctx, conn, rows, rows)
 		return cmp.Or(forecast.Refusal, forecast.Risk)

@@ -28,7 +28,7 @@ func (r *RecoveryStarted) Error() string {
 // slot. It returns no cause if the slot is usable, the tables are already polled, or there is no
 // checkpoint yet. If the tables may lack events, it returns an error of class Human.
 func Recover(ctx context.Context, shared progress.Config) (cause progress.RecoveryCause, err error) {
-	cfg := config{shared}
+	cfg := config{Config: shared}
 	err = cfg.withCheckpoints(ctx, false, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		// The rows were read first: if another relay replaces the slot, their versions change.
 		_, unusable, err := cfg.readSlot(ctx, conn)

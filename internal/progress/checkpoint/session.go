@@ -43,6 +43,8 @@ type Stream struct {
 	Snapshotted bool
 	// Leaving prepares a switch to polling.
 	Leaving bool
+	// DeadLetters are stored with the checkpoint. It may be nil.
+	DeadLetters *progress.DeadLetters
 
 	ungated bool
 }
@@ -78,9 +80,12 @@ type Session struct {
 }
 
 // config adds this package's queries to the shared configuration.
-type config struct{ progress.Config }
+type config struct {
+	progress.Config
+	dead *progress.DeadLetters // nil outside a Session
+}
 
-func (c *config) store() progress.Store { return progress.StoreOf(&c.Config) }
+func (c *config) store() progress.Store { return progress.StoreOf(&c.Config).Tracking(c.dead) }
 
 // Open begins a relay's turn to read the WAL. With Config.Recover, it returns a *RecoveryStarted
 // if the slot may lack events. A progress table that cannot be written is no error: Run reports it.
@@ -103,7 +108,7 @@ func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, er
 func newSession(cfg progress.Config, stream Stream) *Session {
 	cfg.Owner = progress.StreamOwner(cfg.Owner, progress.HistoryOf(stream.Start))
 	s := &Session{
-		cfg:      config{cfg},
+		cfg:      config{Config: cfg, dead: stream.DeadLetters},
 		stream:   stream,
 		openedAt: time.Now(),
 		filter:   &filter{column: cfg.Position},

@@ -146,7 +146,7 @@ func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *pro
 
 // Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
 func Describe(ctx context.Context, shared progress.Config) (Stream, error) {
-	cfg := config{shared}
+	cfg := config{Config: shared}
 	return pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, cfg.describeStream)
 }
 
