@@ -1,7 +1,11 @@
 package deadletters_test
 
 import (
+	"bytes"
+	"slices"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
@@ -52,4 +56,22 @@ func TestRelease6ReadsReceiptsThatListDeadLetters(t *testing.T) {
 		r, _ := newCrashedRig(t, mode)
 		r.requireSkipped(proctest.Launch(t, procs.Config{Path: old, Dir: r.Dir, Args: []string{"-config=outbox.conf"}}).Streaming(t))
 	})
+}
+
+// A torn transaction commits only its first records. A receipt among them must not pass a dead letter off as delivered.
+func TestDeadLettersDirectlyPrecedeTheirReceipt(t *testing.T) {
+	t.Parallel()
+	id := kafkatest.UniquePrefix(t) + "relay"
+	r := newRigWith(t, polling, deployment.Recommended, deployment.Config{Options: []string{"transactional.id=" + id}})
+	r.insert(tooLarge)
+	r.start()
+	r.insert(small)
+	listsDead := func(record *kgo.Record) bool { return record.Value[0] == 'D' }
+	records := kafkatest.Read(t, []string{kafkatest.Shared(t).Bootstrap()}, func(read []*kgo.Record) bool {
+		return len(read) > 1 && slices.ContainsFunc(read[:len(read)-1], listsDead)
+	}, id+".receipts")
+	i := slices.IndexFunc(records, listsDead)
+	if !bytes.Contains(records[i+1].Value, records[i].Value[1:]) {
+		t.Error("the record after the dead letter's fingerprint is not its receipt")
+	}
 }

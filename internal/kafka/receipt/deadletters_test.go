@@ -1,6 +1,7 @@
 package receipt
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"testing"
@@ -39,5 +40,32 @@ func TestDeadSetIsBoundedAndForgetsNothing(t *testing.T) {
 		if count <= deadLimit && set.MayContain(delivered) {
 			t.Error("a delivered event counts as a dead letter, although the set has room")
 		}
+	}
+}
+
+func TestReadThatStartsAtAReceiptNotesItsDeadLetters(t *testing.T) {
+	t.Parallel()
+	dead := []Fingerprint{{1}}
+	// The commit marker of a torn transaction has offset 6.
+	values := map[int64][]byte{5: EncodeDead(dead, 1000)[0], 7: Receipt{Fingerprints: dead}.Encode()}
+	log := Log{Start: 5, End: 8, Read: func(_ context.Context, from, to int64, visit func(int64, []byte) error) (err error) {
+		if from < 5 {
+			t.Errorf("offset %d precedes the log", from)
+		}
+		for offset := from; offset < to && err == nil; offset++ {
+			if value, exists := values[offset]; exists {
+				err = visit(offset, value)
+			}
+		}
+		return err
+	}}
+	var set DeadSet
+	visits := 0
+	err := log.NotingDead(&set).Read(t.Context(), 7, 8, func(int64, []byte) error {
+		visits++
+		return nil
+	})
+	if err != nil || visits != 1 || !set.MayContain(dead[0]) {
+		t.Errorf("error %v, %d records visited, dead letter noted: %t", err, visits, set.MayContain(dead[0]))
 	}
 }
