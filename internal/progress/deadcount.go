@@ -25,15 +25,17 @@ type OpenCount struct {
 	Deleted string
 }
 
-// CountOpen counts the rows of a set, up to maxOpenCounted.
+// CountOpen counts the rows of a set, up to maxOpenCounted. All rows at position 0 count as one.
 func (s Store) CountOpen(ctx context.Context, conn *pgx.Conn, set OpenSet) (count OpenCount, _ error) {
 	// The order makes PostgreSQL use the index on the position.
 	inRange := fmt.Sprintf(`SELECT FROM %s o WHERE o.%[2]s >= lower(listed.r) AND o.%[2]s < upper(listed.r) ORDER BY o.%[2]s`,
 		set.TableSQL, replication.Quote(s.Position))
 	sql := fmt.Sprintf(`SELECT
-		(SELECT count(*) FROM (SELECT FROM unnest($1::text::int8multirange) listed(r), LATERAL (%[1]s LIMIT %[2]d) found LIMIT %[2]d) counted),
+		(SELECT count(*) FROM (SELECT FROM (SELECT unnest($1::text::int8multirange - %[3]s), %[2]d
+				UNION ALL SELECT unnest($1::text::int8multirange * %[3]s), 1) listed(r, most),
+			LATERAL (%[1]s LIMIT listed.most) found LIMIT %[2]d) counted),
 		(SELECT coalesce(nullif(range_agg(r) * $2::text::int8multirange, '{}')::text, '') FROM unnest($1::text::int8multirange) listed(r)
-			WHERE (SELECT true FROM (%[1]s LIMIT 1) found) IS NULL)`, inRange, maxOpenCounted)
+			WHERE (SELECT true FROM (%[1]s LIMIT 1) found) IS NULL)`, inRange, maxOpenCounted, unnumberedSQL)
 	err := pinnedsql.Within(ctx, conn, countLockTimeout, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, sql, set.Positions, set.Closable).Scan(&count.Rows, &count.Deleted)
 	})

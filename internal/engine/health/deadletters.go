@@ -49,7 +49,7 @@ func (c *deadLetterCounter) add(now time.Time, done []*kafka.Message) {
 			c.mu.Lock()
 			c.count.Total++
 			c.count.LastAt, c.count.LastReason = now, reason
-			if queue.RowOf(m).Position == 0 {
+			if !queue.RowOf(m).Findable {
 				c.count.LastUntrackedAt = now
 			}
 			c.mu.Unlock()

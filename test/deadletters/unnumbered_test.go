@@ -1,0 +1,63 @@
+package deadletters_test
+
+import (
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+)
+
+// newUnnumberedRig has sent a snapshot of three rows that are older than the position column. One is a dead letter.
+func newUnnumberedRig(t *testing.T, mode string) *rig {
+	t.Helper()
+	r := newRigWith(t, mode, deployment.New, deployment.Config{
+		Table:   `CREATE TABLE outbox (` + deployment.Columns + `, PRIMARY KEY (id))`,
+		Options: []string{"slot.recover=true", "snapshot.mode=initial"},
+	})
+	r.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+		SELECT gen_random_uuid(), $1, gen_random_uuid(), 'Changed', jsonb_build_object('version', 1, 'padding', repeat('x', size))
+		FROM unnest($2::int[]) size`, r.AggregateType("public"), []int{small, tooLarge, small})
+	r.ApplyDDL()
+	relay := r.start("-slot.create=" + strconv.FormatBool(mode == replication))
+	r.requireListed(0)
+	r.awaitMetric(relay, openMetric, "1")
+	return r
+}
+
+func TestDeadLetterAtPositionZeroIsOpenUntilItIsResent(t *testing.T) {
+	inBothModes(t, func(t *testing.T, mode string) {
+		r := newUnnumberedRig(t, mode)
+		r.Relay("-resend=dead-letters", "-resend.confirm").MustEnd(t, exitIntervention)
+		r.requireListed(0)
+		r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit).MustEnd(t, 0)
+		r.requireListed()
+		r.RequireDelivered()
+	})
+}
+
+func TestDeadLetterAtPositionZeroOutlivesKafkasCopy(t *testing.T) {
+	t.Parallel()
+	r := newUnnumberedRig(t, polling)
+	var end kadm.Offsets
+	end.AddOffset(r.deadTopic, 0, -1, -1)
+	if _, err := kadm.NewClient(kafkatest.NewClient(t, kafkatest.Shared(t))).DeleteRecords(t.Context(), end); err != nil {
+		t.Fatal(err)
+	}
+	r.insert(tooLarge) // a bookmark after this one must not hide the loss from the second run
+	r.awaitStored()
+	var statement string
+	for range 2 {
+		redrive := r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit)
+		redrive.MustEnd(t, exitIntervention)
+		r.requireListed(0)
+		statement = regexp.MustCompile(`UPDATE .*;`).FindString(redrive.Stdout())
+	}
+	r.Relay("-resend=position = 0", "-resend.confirm", raisedLimit).MustEnd(t, 0)
+	r.Exec(statement)
+	r.Relay("-resend=dead-letters", "-resend.confirm").MustEnd(t, 0)
+	r.requireListed()
+}
