@@ -46,6 +46,7 @@ type outbox struct {
 
 	begun       bool // the rows that predate the setup are acknowledged, or not wanted
 	snapshotted bool // they were sent
+	sentOlder   bool // this session has sent at least one of them
 
 	auditDue  bool
 	auditedAt time.Time

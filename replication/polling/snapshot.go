@@ -114,6 +114,7 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 		if stop.Err() != nil {
 			return errStopped
 		}
+		o.sentOlder = true
 		step := s.journal.add(entry{of: o, kind: noChange})
 		return insert(h, replication.Begin{CommitLSN: pglogrepl.LSN(step)}, o.rel, values, step) // no commit time is known
 	}))

@@ -312,7 +312,8 @@ func (s *Source) Finish(ctx context.Context, h replication.Handler) error {
 
 // reportRecorded must be called only while every settled step is stored.
 func (s *Source) reportRecorded() {
-	if s.recorder != nil {
+	snapshotStartsOver := func(o *outbox) bool { return o.sentOlder && !o.begun && !o.dropped }
+	if s.recorder != nil && !slices.ContainsFunc(s.outboxes, snapshotStartsOver) {
 		s.recorder.Recorded(s.journal.settled)
 	}
 }

@@ -95,3 +95,22 @@ func TestStopBehindTheOwnWalsenderAnnouncesDuplicates(t *testing.T) {
 	relay.Send(t, syscall.SIGTERM)
 	relay.MustEnd(t, 4, "sent again")
 }
+
+func TestStopDuringAPollersSnapshotAnnouncesDuplicates(t *testing.T) {
+	t.Parallel()
+	d := deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"mode=polling", "snapshot.mode=initial"}})
+	d.Exec(`INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+		SELECT gen_random_uuid(), $1, n, 'older', '{}' FROM generate_series(1, 20000) n`, d.AggregateType("public"))
+	d.ApplyDDL()
+	d.SetKafkaDown(true)
+	relay := d.Relay("-max.queue.size", "1024").Listening(t)
+	relay.AwaitUnacked(t, 1024)
+	relay.Send(t, syscall.SIGTERM)
+	relay.Await(t, 0, "stopping")
+	d.SetKafkaDown(false)
+	relay.MustEnd(t, 4, "the progress was not stored")
+
+	relay = d.Relay()
+	relay.Await(t, 0, "snapshot complete: all of its events are acknowledged")
+	relay.Stop(t)
+}
