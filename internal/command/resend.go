@@ -15,6 +15,7 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
@@ -49,7 +50,7 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 		err = hintAtID(err, s, s.Resend.Where)
 	}
 	if s.Resend.Prefix == "" {
-		err = errors.Join(err, again.StoreDeadLetters(ctx))
+		err = errors.Join(err, storeDeadLetters(ctx, p, again))
 	}
 	result := again.Resent()
 	dead := result.DeadLetters
@@ -64,6 +65,16 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 		return deadLettersError(s, result)
 	}
 	log.Info().Int("events", result.Delivered).Msg("resend complete, all events are acknowledged")
+	return nil
+}
+
+// storeDeadLetters only warns if the role may not write, so that the command fails for the dead letters themselves.
+func storeDeadLetters(ctx context.Context, p daemon.Process, sender *relay.Relay) error {
+	err := sender.StoreDeadLetters(ctx)
+	if !sqlstate.IsWriteDenied(err) {
+		return err
+	}
+	fmt.Fprintf(p.Stderr, "warning: the pruner may delete the rows of the new dead letters, so resend them before its retention has passed: %v\n", err)
 	return nil
 }
 

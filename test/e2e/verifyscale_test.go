@@ -260,3 +260,13 @@ func newAdmin(t *testing.T, bootstrap string) *kadm.Client {
 	t.Cleanup(client.Close)
 	return kadm.NewClient(client)
 }
+
+func TestAuditOfManyRowsCountsLaterDuplicates(t *testing.T) {
+	t.Parallel()
+	in := newIncidents(t)
+	in.grow(21)
+	in.grow(12_000)
+	in.run(`-resend "position <= 21" -resend.confirm`, 0, "21 delivered")
+	in.run(`-verify "position <= 21" -verify.format json`, 0, `"duplicates": 21`)
+	in.run(`-verify "position = 22"`, 0, "\nOK: ")
+}

@@ -19,6 +19,12 @@ func Is(err error, code string) bool {
 	return errors.As(err, &server) && server.SQLState() == code
 }
 
+// IsWriteDenied reports that a write failed because the role lacks a privilege, or because the session or the server is read-only.
+func IsWriteDenied(err error) bool {
+	const readOnlyTransaction = "25006"
+	return Is(err, InsufficientPrivilege) || Is(err, readOnlyTransaction)
+}
+
 // ExplainMissingTable appends the remedy to an error about a table that does not exist. It returns any other error unchanged.
 func ExplainMissingTable(err error, remedy string) error {
 	const undefinedTable = "42P01"
