@@ -40,7 +40,7 @@ func (r *Registry) lookupSide(ctx context.Context, s *side, topic string, of *sc
 		}
 		a.registration, a.refused, a.known = result, err, true
 	}
-	if framed, err := a.frame(data); err == nil {
+	if framed, err := r.frame(a, data); err == nil {
 		return framed, nil
 	}
 	return data, nil

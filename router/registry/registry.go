@@ -44,6 +44,8 @@ type Registry struct {
 	pending  []*pendingLookup // oldest first
 	status   Status
 	logLimit loglimit.Limiter
+
+	loggedOmissions map[omission]bool
 }
 
 // Status is how the registry answers. It holds no secret.
@@ -84,6 +86,7 @@ type answer struct {
 func New(key, value *Config, log zerolog.Logger, observe func(result string)) (*Registry, error) {
 	r := &Registry{log: log, observe: observe, places: make(chan struct{}, parallel), known: map[question]*answer{}}
 	r.revalidateInterval, r.rejectionTTL = defaultRevalidateInterval, refusedFor
+	r.loggedOmissions = map[omission]bool{}
 	var errKey, errValue error
 	if key != nil {
 		r.key, errKey = newSide(*key, "key")

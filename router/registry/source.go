@@ -106,10 +106,10 @@ func (s *source) complete(m *kafka.Message) bool {
 	}
 	stage, last := kafka.StageKey, key
 	var framedValue []byte
-	framedKey, err := key.frame(m.Key)
+	framedKey, err := s.registry.frame(key, m.Key)
 	if err == nil {
 		stage, last = kafka.StageValue, value
-		framedValue, err = value.frame(m.Value)
+		framedValue, err = s.registry.frame(value, m.Value)
 	}
 	switch {
 	case err == nil:
@@ -156,8 +156,8 @@ func (s *source) answer(side *side, topic string, of *schema.Registered, last *f
 }
 
 // frame returns a key or value with its schema id, converted to the registry's schema if
-// necessary. Only the id is written in place.
-func (a *answer) frame(data []byte) ([]byte, error) {
+// necessary. Only the id is written in place. The lock is held.
+func (r *Registry) frame(a *answer, data []byte) ([]byte, error) {
 	switch {
 	case a == nil:
 		return data, nil
@@ -168,10 +168,11 @@ func (a *answer) frame(data []byte) ([]byte, error) {
 	if a.transcoder == nil {
 		return data, nil
 	}
-	converted, err := a.transcoder.Append(bytes.Clone(data[:schema.FrameSize]), data[schema.FrameSize:])
+	converted, omitted, err := a.transcoder.Append(bytes.Clone(data[:schema.FrameSize]), data[schema.FrameSize:])
 	if err != nil {
 		return nil, fmt.Errorf("the event does not fit the latest schema of subject %q (use.latest.version): %w; register a version that accepts it", a.subject, err)
 	}
+	r.warnAboutOmitted(a, omitted)
 	return converted, nil
 }
 

@@ -15,6 +15,7 @@ type value struct {
 	bytes   []byte  // of a string, bytes or boolean
 	items   []value // of an array, map or record
 	key     string  // in the enclosing map or record
+	written bool    // the target schema has a place for it; never set for null
 }
 
 var null = value{schema: &node{kind: kindNull}}

@@ -39,6 +39,9 @@ func appendValue(dst []byte, to *node, v *value) ([]byte, error) {
 	if !convertible(v.schema.kind, to.kind) {
 		return nil, fmt.Errorf("cannot write %s as %s", v.schema.kind, to.kind)
 	}
+	if to.kind != kindNull { // goroutines share the variable null
+		v.written = true
+	}
 	switch to.kind {
 	case kindInt, kindLong:
 		return appendInteger(dst, to, v)

@@ -34,19 +34,23 @@ func New(from, to *avro.Schema) (*Transcoder, error) {
 
 // Append appends the converted value to dst. As in Confluent's wire format, top-level
 // bytes have no length prefix. An error names the field but never quotes its value.
-func (t *Transcoder) Append(dst, data []byte) ([]byte, error) {
+// omitted has the path of each non-null field that the target schema lacks.
+func (t *Transcoder) Append(dst, data []byte) (_ []byte, omitted []string, err error) {
 	v := value{schema: t.from, bytes: data}
 	if t.from.kind != kindBytes {
 		d := decoder{data: data}
 		if v = d.value(t.from); d.err != nil {
-			return nil, d.err
+			return nil, nil, d.err
 		}
 	}
 	start := len(dst)
-	dst, err := appendValue(dst, t.to, &v)
-	if err != nil || t.to.kind != kindBytes {
-		return dst, err
+	if dst, err = appendValue(dst, t.to, &v); err != nil {
+		return nil, nil, err
+	}
+	if t.to.kind != kindBytes {
+		const usualDepth = 8
+		return dst, appendOmitted(nil, make([]string, 0, usualDepth), &v), nil
 	}
 	_, prefix := binary.Varint(dst[start:])
-	return append(dst[:start], dst[start+prefix:]...), nil
+	return append(dst[:start], dst[start+prefix:]...), nil, nil
 }
