@@ -21,6 +21,8 @@ func TestExpandedRecords(t *testing.T) {
 		{"other numbers keep their digits", pass, 0, `{"a":[1.000000000000000001,-1e-400]}`, `{"a":[1.000000000000000001,-1e-400]}`},
 		{"names collide", pass, withAvroNames, `{"a-b":1,"a_b":1}`, `"{\"a-b\":1,\"a_b\":1}"`},
 		{"an omitted null does not collide", pass, withAvroNames, `{"a-b":null,"a_b":1}`, `{"a_b":1}`},
+		{"an omitted array does not collide", pass, withAvroNames, `{"a-b":[],"c":2,"a_b":1,"a.b":[]}`, `{"c":2,"a_b":1}`},
+		{"an empty array fills a sibling's field", pass, withAvroNames, `{"a":[{"b-c":[]},{"b-c":[1]}]}`, `{"a":[{"b_c":[]},{"b_c":[1]}]}`},
 		{"types conflict in a later field", pass, 0, `{"a":[[{}],[{"b":1}],[{"b":true}]]}`, `"{\"a\":[[{}],[{\"b\":1}],[{\"b\":true}]]}"`},
 		{"a nested null adds no field", pass, withNulls, `{"a":[[{}],[{"b":null}]]}`, `{"a":[[{}],[{}]]}`},
 		{"embed mixed numbers", embed, 0, `{"a": [10, 10.5]}`, `{"a": [10, 10.5]}`},

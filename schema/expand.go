@@ -113,12 +113,17 @@ func (x *expansion) rename(v *Value) bool {
 	}
 	renamed := v.Items[:0]
 	var members memberIndex
+	var emptyArrays []string
 	for i := 0; i < len(v.Items); i += 2 {
 		key, value := v.Items[i], v.Items[i+1]
 		if value.IsNull() && x.omits(&value) { // it needs no field, so it collides with none
 			continue
 		}
 		name := x.AdjustFieldName(string(key.Bytes))
+		if x.omits(&value) {
+			emptyArrays = append(emptyArrays, name)
+			continue
+		}
 		if members.find(renamed, name) != nil {
 			return false
 		}
@@ -126,6 +131,12 @@ func (x *expansion) rename(v *Value) bool {
 			key.Bytes = []byte(name)
 		}
 		renamed = append(renamed, key, value)
+	}
+	// An omitted array does not collide either, but it is sent if another element of its parent array adds the field.
+	for _, name := range emptyArrays {
+		if members.find(renamed, name) == nil {
+			renamed = append(renamed, Value{Type: TypeString, Bytes: []byte(name)}, Value{Type: TypeArray})
+		}
 	}
 	v.Items = renamed
 	return true
