@@ -146,6 +146,7 @@ func (o *production) partitionOutbox() {
 	o.AwaitWrites() // which are not published yet
 	o.next()
 	o.AwaitDelivery()
+	o.requireOutput("OK: all")
 	o.next()
 	// The pruner must be able to create a partition.
 	o.MustShell("outbox-pruner -config " + sharedConfig + " -once -partitions.ahead 8")

@@ -150,6 +150,14 @@ func streamedOnly(rows []progress.Row) []progress.Row {
 	return slices.DeleteFunc(rows, func(r progress.Row) bool { return r.Mode != string(progress.Streams) })
 }
 
+// anyCheckpoint reports whether a recovery has a position to start from.
 func anyCheckpoint(rows []progress.Row) bool {
-	return slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() })
+	return slices.ContainsFunc(rows, func(r progress.Row) bool { return r.HasCheckpoint() }) || onlyReplacements(rows)
+}
+
+// onlyReplacements reports that a table with rows has joined the relay, and that the progress rows of all earlier tables
+// were removed before its first checkpoint. It must still be sent from its first row.
+func onlyReplacements(rows []progress.Row) bool {
+	return !slices.ContainsFunc(rows, func(r progress.Row) bool { return !r.Fresh }) &&
+		slices.ContainsFunc(rows, func(r progress.Row) bool { return r.State.Recover && r.State.Predating > 0 })
 }
