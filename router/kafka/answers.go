@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -229,7 +230,11 @@ func (p *partition) patience() int {
 // the topic's own is not known, and finding it again costs a refused request
 // each time.
 func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
-	s.countFailure(p, codeName(code))
+	// A rejection is expected after restoreBatchSize, unless the limit was raised. Counting it each time would fire an alert.
+	expected := p.batch.n > 1 && p.topic.restoredFrom > 0 && p.batch.bytes > p.topic.restoredFrom
+	if !expected {
+		s.countFailure(p, codeName(code))
+	}
 	p.topic.rejectedBytes, p.topic.reducedUntil = p.batch.bytes, now.Add(s.cfg.MetadataMaxAge)
 	if p.batch.n == 1 {
 		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker rejects this record even in a batch of its own (%d bytes before compression)", p.batch.bytes+batchOverhead))
@@ -237,8 +242,10 @@ func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 		return
 	}
 	p.topic.maxBatch = max(1, min(p.topic.maxBatch, p.batch.bytes/2))
-	s.log.Warn().Str("topic", p.topic.name).Int("bytes", p.batch.bytes).Int("batch.size", p.topic.maxBatch).
-		Msg("broker rejected a batch as too large; reducing the batch size")
+	if !expected {
+		s.log.Warn().Str("topic", p.topic.name).Int("bytes", p.batch.bytes).Int("batch.size", p.topic.maxBatch).
+			Msg("broker rejected a batch as too large; reducing the batch size")
+	}
 	s.recut(p)
 	s.schedule(p, now)
 }
@@ -247,6 +254,7 @@ func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 // broker has accepted a size that it rejected before.
 func (s *session) restoreBatchSize(t *topic, acceptedBytes int, now time.Time) {
 	if t.maxBatch < s.batchCap && (acceptedBytes >= t.rejectedBytes || now.After(t.reducedUntil)) {
+		t.restoredFrom = min(t.maxBatch, cmp.Or(t.restoredFrom, t.maxBatch))
 		t.maxBatch = s.batchCap
 	}
 }

@@ -40,3 +40,20 @@ func TestBatchSizeIsRestoredAfterTheTopicIsRepaired(t *testing.T) {
 		})
 	}
 }
+
+// A failure in every interval would keep the alert OutboxRelayPublishFailing firing for a healthy topic.
+func TestTryingTheConfiguredBatchSizeAgainIsNoFailure(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.create(t, "a", 1, "max.message.bytes", "20000")
+	cfg := c.config()
+	cfg.MetadataMaxAge = time.Microsecond // so that each acknowledgement restores the size
+	r := newRig(t, cfg)
+	src := newSource(messages("a", 10_000, 10)...)
+	r.runAll(t, src)
+	checkOnce(t, c, "a", src)
+	r.obs.checkSequence(t)
+	if n := r.obs.failed("MESSAGE_TOO_LARGE"); n == 0 || n > 10 {
+		t.Errorf("got %d failures, want only those of the first reduction", n)
+	}
+}

@@ -23,6 +23,7 @@ type topic struct {
 
 	rejectedBytes int       // of the latest batch that was too large
 	reducedUntil  time.Time // when maxBatch returns to the configured size
+	restoredFrom  int       // the lowest maxBatch from which it has returned; 0 if it never has
 
 	wanted      bool      // in the session's list of lookups
 	lookupAt    time.Time // not before
