@@ -7,12 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // deadLetterRetention warns if Kafka can remove a dead letter while its row still exists. Unless the progress row
 // lists the event, -resend dead-letters finds it only by its dead letter, and would then leave it out.
-func (n *notes) deadLetterRetention(ctx context.Context, facts *kafka.Facts) {
+func (n *notes) deadLetterRetention(ctx context.Context, reader *kafkaread.Reader, facts *kafka.Facts) {
 	const policy, retention = "cleanup.policy", "retention.ms"
 	name := n.Kafka.DeadLetters.Topic
 	describable := func(t kafka.TopicFacts) bool {
@@ -22,8 +23,6 @@ func (n *notes) deadLetterRetention(ctx context.Context, facts *kafka.Facts) {
 		return // the check of the topic has said why
 	}
 	check := "topic " + name
-	reader := kafka.NewReader(n.Kafka)
-	defer reader.Close()
 	config, err := reader.TopicConfig(ctx, name, policy, retention)
 	if err != nil {
 		n.warn(check, "", "its retention was not checked: %v", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -33,16 +34,28 @@ func (n *notes) brokers(ctx context.Context) {
 		n.transactions(ctx)
 	}
 	n.targets(s)
-	reader := kafka.NewReader(n.Kafka)
+	reader := n.newReader(s.Bootstrap)
 	defer reader.Close()
 	for i := range s.Topics {
 		n.topic(&s.Topics[i])
 		n.rejectingSettings(ctx, reader, &s.Topics[i])
 	}
-	n.deadLetterRetention(ctx, s)
+	n.deadLetterRetention(ctx, reader, s)
 	if err != nil {
 		n.fail("topics", err)
 	}
+}
+
+// newReader leaves out the addresses that have failed, because waiting for them again could use up the Timeout.
+func (n *notes) newReader(bootstrap []kafka.Endpoint) *kafkaread.Reader {
+	config := n.Kafka
+	config.BootstrapServers = nil
+	for _, endpoint := range bootstrap {
+		if endpoint.Err == nil {
+			config.BootstrapServers = append(config.BootstrapServers, endpoint.Addr)
+		}
+	}
+	return kafka.NewReader(config)
 }
 
 // explainAdvertised says where a failing address comes from, unless the user has configured it.

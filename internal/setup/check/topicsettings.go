@@ -65,13 +65,22 @@ func (n *notes) rejectingSettings(ctx context.Context, reader *kafkaread.Reader,
 			"its %s %d is less than -max.request.size %d: the broker rejects records between these sizes", segmentBytes, size, largest)
 	}
 	if strings.Contains(config[cleanupPolicy], "compact") && n.isEventTopic(t.Name) {
-		// No command is printed: on a topic that is compacted on purpose, the policy delete would remove its old records.
-		n.warn(check, "", "its %s is %s: the broker rejects events without a key, and keeps only the newest event of each key; "+
-			"if that is not intended, set %[1]s=delete", cleanupPolicy, config[cleanupPolicy])
+		n.compaction(check, config[cleanupPolicy])
 	}
 	if config[timestampType] != "LogAppendTime" { // with which the broker ignores the record's timestamp
 		n.timestampLimits(check, t.Name, config)
 	}
+}
+
+// compaction warns about a compacted event topic, unless the relay sends tombstones, which are meant for such topics.
+func (n *notes) compaction(check, policy string) {
+	const effect = "its %s is %s: the broker rejects events without a key, and keeps only the newest event of each key"
+	if n.RouterOptions.RouteTombstoneOnEmptyPayload {
+		n.ok(check, effect, cleanupPolicy, policy)
+		return
+	}
+	// No command is printed: on a topic that is compacted on purpose, the policy delete would remove its old records.
+	n.warn(check, "", effect+"; if that is not intended, set %[1]s=delete", cleanupPolicy, policy)
 }
 
 func (n *notes) timestampLimits(check, topic string, config topicConfig) {

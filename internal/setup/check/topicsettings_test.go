@@ -1,14 +1,17 @@
 package check_test
 
 import (
+	"net"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -61,6 +64,54 @@ func TestOnlyEventTopicsNeedTheConfiguredPartitions(t *testing.T) {
 	}
 	r.config.Kafka.DeadLetters.Topic = "outbox.event.Order"
 	r.awaitTopicWarnings(t, 0)
+}
+
+func TestCompactionIsExpectedWithTombstones(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	admin := newAdmin(t, r.config.Kafka.BootstrapServers[0])
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "outbox.event.State"); err != nil {
+		t.Fatal(err)
+	}
+	r.awaitTopicWarnings(t, 1)
+	r.router.RouteTombstoneOnEmptyPayload = true
+	for _, f := range r.run(t).Checks {
+		if f.Level == check.Warning && strings.Contains(f.Message, "cleanup.policy") {
+			t.Errorf("got the warning %q", f.Message)
+		}
+	}
+}
+
+// Each attempt can cost a connection timeout, and the later checks fail if check.Timeout has passed.
+func TestTopicSettingsAreNotReadFromAFailedAddress(t *testing.T) {
+	t.Parallel()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	var attempts atomic.Int64
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			attempts.Add(1)
+			_ = conn.Close()
+		}
+	}()
+	r := newRig(t, nil)
+	r.config.Kafka.BootstrapServers = []string{listener.Addr().String(), r.config.Kafka.BootstrapServers[0]}
+	r.config.Kafka.DeadLetters.Topic = "outbox.event.Order"
+	if _, err := kafka.Check(t.Context(), r.config.Kafka, kafka.Topics{}); err != nil {
+		t.Fatal(err)
+	}
+	want := attempts.Swap(0) // to find out that the address fails
+	r.run(t)
+	if got := attempts.Load(); got != want {
+		t.Errorf("got %d connections to the failed address, want %d", got, want)
+	}
 }
 
 // awaitTopicWarnings repeats the check until this many topics have a warning, because a broker applies changes
