@@ -70,8 +70,13 @@ func TestProductionGuide(t *testing.T) {
 
 	o.relay.Stop(t)
 	o.standby.AwaitReady(t)
+	if err := o.Judge().ExactlyOnce(); err != nil {
+		t.Fatalf("a migration, a dead letter and a clean shutdown must cause no duplicates: %v", err)
+	}
+
+	o.StartWriting()
 	o.AwaitDelivery()
-	o.DropSlot()
+	o.DropSlot() // the recovery may repeat the events after the last checkpoint
 	o.standby.Await(t, 0, "slot recovery complete")
 	o.RequireDelivered()
 }
