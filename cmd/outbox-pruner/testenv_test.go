@@ -1,0 +1,3 @@
+package main
+
+import _ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // the PG variables change how a connection string is parsed
