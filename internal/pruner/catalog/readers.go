@@ -17,6 +17,24 @@ type Reader struct {
 	Table *Table
 	// Shared are the relations that belong to both tables.
 	Shared []uint32
+	// Joining reports that the relay uses slot recovery and has no checkpoint in Table yet. A recovery would read all of it.
+	Joining bool
+}
+
+// NeedsRows reports whether the relay may have to read its undelivered rows from the table.
+func (r Reader) NeedsRows() bool { return IsCurrent(r.Row) || r.Joining }
+
+// isJoining derives Reader.Joining from all rows of a relay.
+func isJoining(row progress.Row, all map[uint32]progress.Row) bool {
+	if IsCurrent(row) || !row.Fresh && !row.HasCheckpoint() {
+		return false
+	}
+	for _, other := range all {
+		if other.Checkpointed {
+			return true
+		}
+	}
+	return false
 }
 
 // Readers returns the readers of each table, by its OID.
@@ -54,7 +72,9 @@ func (p Progress) Readers(ctx context.Context, conn *pgx.Conn, tables []*Table) 
 	for _, o := range overlaps {
 		// Load omits a row whose OID has belonged to an unrelated table since a restore.
 		if row, ok := rows[o.Relay][o.Tracked]; ok && described[o.Tracked] != nil {
-			readers[o.Table] = append(readers[o.Table], Reader{Relay: o.Relay, Row: row, Table: described[o.Tracked], Shared: o.Shared})
+			readers[o.Table] = append(readers[o.Table], Reader{
+				Relay: o.Relay, Row: row, Table: described[o.Tracked], Shared: o.Shared, Joining: isJoining(row, rows[o.Relay]),
+			})
 		}
 	}
 	return readers, nil

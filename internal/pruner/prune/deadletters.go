@@ -14,7 +14,7 @@ import (
 func (s *pass) keepForRedrive(ctx context.Context, reader catalog.Reader) error {
 	store, state := s.cfg.Progress.Store(reader.Relay, reader.Table), reader.Row.State
 	if state.Dead == "" {
-		if s.table.HasPosition { // the relay may record its first dead letter during this pass
+		if s.table.HasPosition && catalog.IsCurrent(reader.Row) { // the relay may record its first dead letter during this pass
 			s.releaseOnly(reader, store.BeforeDeadLetters())
 		}
 		return nil

@@ -48,7 +48,7 @@ func (r *round) findReaders(ctx context.Context) error {
 func (s *pass) keepNeededRows(ctx context.Context, expired string) error {
 	for _, reader := range s.readers {
 		var err error
-		if catalog.IsCurrent(reader.Row) && !slices.Contains(s.cfg.names(), reader.Relay) {
+		if reader.NeedsRows() && !slices.Contains(s.cfg.names(), reader.Relay) {
 			err = s.keepForUnlisted(ctx, reader, expired)
 		} else {
 			err = s.keepForRedrive(ctx, reader)

@@ -42,6 +42,9 @@ func (s *pass) keepForUnlisted(ctx context.Context, reader catalog.Reader, expir
 // isBehind reports whether the relay's next row has expired. It fails if the relay's positions cannot be
 // trusted, as after a reset of the sequence that the relay has not seen yet.
 func (s *pass) isBehind(ctx context.Context, reader catalog.Reader, expired string) (behind bool, _ error) {
+	if reader.Joining {
+		return false, errors.New("it has not stored a checkpoint since the table was set up")
+	}
 	role, store := s.conn.Config().User, s.cfg.Progress.Store(reader.Relay, reader.Table)
 	if err := cmp.Or(s.table.CheckPositions(role), reader.Table.CheckPositions(role)); err != nil {
 		return false, err
@@ -63,7 +66,7 @@ func (s *pass) isBehind(ctx context.Context, reader catalog.Reader, expired stri
 // ignoredSlots returns the unlisted slots that have no current progress row, so that the pruner cannot wait for them.
 func (s *pass) ignoredSlots() []string {
 	return slices.DeleteFunc(slices.Clone(s.unlistedSlots), func(slot string) bool {
-		return slices.ContainsFunc(s.readers, func(r catalog.Reader) bool { return r.Relay == slot && catalog.IsCurrent(r.Row) })
+		return slices.ContainsFunc(s.readers, func(r catalog.Reader) bool { return r.Relay == slot && r.NeedsRows() })
 	})
 }
 
