@@ -15,13 +15,15 @@ var setupAdvice = regexp.MustCompile(`with the same options and -setup((?: -[\w.
 func TestStreamSurvivesChangedPositionColumn(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
+	// Positions that are not stored before the first migration never can be, and the stop would report them with exit code 4.
+	r.StopWriting()
+	r.awaitCheckpoint()
 	for _, migration := range []string{
 		`ALTER TABLE outbox ALTER position DROP IDENTITY;
 			ALTER TABLE outbox ALTER position TYPE uuid USING gen_random_uuid(), ALTER position SET DEFAULT gen_random_uuid()`,
 		`ALTER TABLE outbox RENAME position TO retired`,
 		`ALTER TABLE outbox ADD position text NOT NULL DEFAULT 'engineer'`,
 	} {
-		r.StopWriting()
 		r.Exec(migration)
 		r.Exec(r.InsertSQL())
 		r.AwaitDelivery()
