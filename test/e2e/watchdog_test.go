@@ -21,6 +21,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -78,6 +79,14 @@ func forget(t *testing.T, p *faultproxy.Proxy) (end func()) {
 	return func() {}
 }
 
+// forgetPostgres also rejects new connections until the stall has shown. Otherwise, a probe can find the session
+// ended so early that the relay streams again before it reports any silence. The old connections stay half-open.
+func forgetPostgres(t *testing.T, l *linkedRig) (end func()) {
+	l.toPostgres.Refuse(true)
+	forget(t, l.toPostgres)
+	return func() { l.toPostgres.Refuse(false) }
+}
+
 // TestWatchdogSeesEveryStall makes events stop flowing while no process ends and nobody gets an error. Readiness and the
 // metric must turn red, /livez must stay green, because a restart would not help, and events must flow again by
 // themselves afterwards. What a broker under load does is in the soak.
@@ -90,7 +99,7 @@ func TestWatchdogSeesEveryStall(t *testing.T) {
 		begin func(t *testing.T, l *linkedRig) (end func())
 		words string // that the reason must contain
 	}{
-		{"connections to PostgreSQL are half-open", false, false, func(t *testing.T, l *linkedRig) func() { return forget(t, l.toPostgres) }, "sent nothing"},
+		{"connections to PostgreSQL are half-open", false, false, forgetPostgres, "sent nothing"},
 		{"network to PostgreSQL swallows everything", false, false, func(_ *testing.T, l *linkedRig) func() { return swallow(l.toPostgres) }, "sent nothing"},
 		{"walsender is frozen", false, true, freezeWalsender, "sent nothing"},
 		{"connections to the broker are half-open, idle", false, false, func(t *testing.T, l *linkedRig) func() { return forget(t, l.toKafka) }, "broker"},
@@ -150,7 +159,8 @@ func TestWatchdogSeesOneHangingBroker(t *testing.T) {
 	held, release := r.holdProduce(t)
 	rows = append(rows, r.insertInto(t, 0))
 	await(t, "a request is held", held)
-	wait.Until(t, redWithin, "the relay is red", func(ctx context.Context) error {
+	stalled := time.Now()
+	wait.Until(t, patience, "the relay is red", func(ctx context.Context) error {
 		rows = append(rows, r.insertInto(t, 1))
 		code, _, err := procs.Get(ctx, p.Addr, "/readyz")
 		if err == nil && code != http.StatusServiceUnavailable {
@@ -158,6 +168,7 @@ func TestWatchdogSeesOneHangingBroker(t *testing.T) {
 		}
 		return err
 	})
+	timed.AtMost(t, "noticing the hanging broker", time.Since(stalled), redWithin)
 	showsTheStall(t, p, "one broker has not responded")
 	release()
 	r.arrive(t, rows)
@@ -170,9 +181,11 @@ var notReady = regexp.MustCompile(`(?m)^outbox_relay_ready\{[^}]*\} 0$`)
 // showsTheStall watches a relay from the moment on in which nothing flows any more.
 func showsTheStall(t *testing.T, p *proctest.Relay, words string) {
 	t.Helper()
-	if reason := p.AwaitRed(t, redWithin); !strings.Contains(reason, words) {
+	stalled := time.Now()
+	if reason := p.AwaitRed(t, patience); !strings.Contains(reason, words) {
 		t.Errorf("the reason does not contain %q: %s", words, reason)
 	}
+	timed.AtMost(t, "noticing the stall", time.Since(stalled), redWithin)
 	if metrics := p.Get(t, "/metrics"); !notReady.MatchString(metrics) {
 		t.Error("outbox_relay_ready is not 0")
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -67,7 +68,9 @@ func TestSwitchToPollingComparesTableThatWasLocked(t *testing.T) {
 	exec(writer, "COMMIT")
 	locking.Wait()
 	r.AwaitDelivery()
-	r.stopRelay()
+	r.relay.Send(t, syscall.SIGTERM)
+	r.relay.MustEnd(t, 4, "sent again")
+	r.awaitIdleSlot()
 
 	r.relay = r.Relay("-mode", "polling").Listening(t)
 	r.awaitLog(0, "mode switch is waiting")
