@@ -33,6 +33,7 @@ func TestRowThatPostgreSQLCannotDecode(t *testing.T) {
 	p := r.stream(t)
 	r.insert(t, "r1")
 	r.records(t, "r1")
+	r.awaitConfirmed(t) // the failing sessions confirm nothing, so the stop would announce a duplicate of r1
 	execAt(t, r.db.DSN, `UPDATE pg_type SET typoutput = 999999 WHERE typname = 'broken'`,
 		`INSERT INTO outbox VALUES ('r2', 'all', 'k', 'T', 'x', 'y')`, `INSERT INTO outbox VALUES ('r3', 'all', 'k', 'T', 'x')`)
 	line := p.Await(t, 0, "replication session lost, connecting again")
