@@ -85,6 +85,7 @@ func TestRecreatedTopicIsAWarning(t *testing.T) {
 		if log := r.log.String(); strings.Contains(log, warning) || !strings.Contains(log, "missing topic is now available") {
 			t.Errorf("a topic that is created for the first time has lost nothing:\n%s", log)
 		}
+		r.connected(t, true) // or the status could still show the first absence
 		if err := c.DeleteTopic("a"); err != nil {
 			t.Fatal(err)
 		}
