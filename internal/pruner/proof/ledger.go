@@ -62,6 +62,8 @@ type Leaf struct {
 	From   XID    `json:"from,omitempty"` // rows of transactions before it are unproven; 0 for no limit
 	// Rewritten reports that only a rewrite has set From. A rewrite may change transaction IDs, but keeps positions.
 	Rewritten bool `json:"rewritten,omitempty"`
+	// Since is the server's clock when From was set, or when it was first read from a ledger without that time.
+	Since time.Time `json:"since,omitzero"`
 
 	// Creator is the xmin of the transaction that created it as a partition; 0 if it may have held rows outside the table.
 	Creator uint32 `json:"-"`
@@ -147,7 +149,7 @@ func (l *Ledger) Begin(e *Evidence, fresh XID) (broken []string) {
 	l.Newest = fresh
 	// What is known of a slot that is not named any more would not stay true unwatched.
 	maps.DeleteFunc(l.Slots, func(name string, _ *Slot) bool { _, named := e.Slots[name]; return !named })
-	moved := l.begin(e.Leaves, fresh)
+	moved := l.begin(e.Leaves, fresh, e.At)
 	for _, name := range slices.Sorted(maps.Keys(e.Slots)) {
 		seen, ground := e.Slots[name], e.Grounds[name]
 		s := l.Slots[name]
@@ -221,7 +223,7 @@ func sameGround(a, b string) bool { return slices.Equal(strings.Fields(a), strin
 // begin takes the leaves in. On the very first evidence every range begins now, so that none of them needs a limit.
 // It reports whether a leaf that was known may have had another name since: no range goes on over that, and what was
 // confirmed before stays.
-func (l *Ledger) begin(leaves map[uint32]Leaf, fresh XID) (moved bool) {
+func (l *Ledger) begin(leaves map[uint32]Leaf, fresh XID, at time.Time) (moved bool) {
 	first := l.Leaves == nil
 	known := l.Leaves
 	l.Leaves = make(map[uint32]Leaf, len(leaves))
@@ -231,7 +233,7 @@ func (l *Ledger) begin(leaves map[uint32]Leaf, fresh XID) (moved bool) {
 		case first:
 			leaf.From = 0
 		case seen && before.Print == leaf.Print:
-			leaf.From, leaf.Rewritten = before.From, before.Rewritten
+			leaf.From, leaf.Rewritten, leaf.Since = before.From, before.Rewritten, before.Since
 			moved = moved || before.Ground != leaf.Ground
 		case seen && before.attachment() == leaf.attachment():
 			leaf.From, leaf.Rewritten = fresh+1, before.From == 0 || before.Rewritten
@@ -239,6 +241,9 @@ func (l *Ledger) begin(leaves map[uint32]Leaf, fresh XID) (moved bool) {
 			leaf.From = fresh - XID(uint32(fresh)-leaf.Creator) + 1
 		default:
 			leaf.From = fresh + 1
+		}
+		if leaf.From != 0 && leaf.Since.IsZero() {
+			leaf.Since = at
 		}
 		l.Leaves[oid] = leaf
 	}
@@ -313,7 +318,8 @@ func (l *Ledger) Confirmed() XID {
 	return l.Marks[len(l.Marks)-1].To
 }
 
-// Since returns a time that every gap in the proof precedes: normally, when the newest range of a slot began.
+// Since returns a time that every gap in the proof precedes: normally, when the newest range of a slot began,
+// or when a leaf was last found to be new or rewritten.
 func (l *Ledger) Since() (latest time.Time) {
 	for _, s := range l.Slots {
 		if t := s.Ranges[len(s.Ranges)-1].Since; t.After(latest) {
@@ -323,10 +329,15 @@ func (l *Ledger) Since() (latest time.Time) {
 			latest = l.Marks[n-1].At
 		}
 	}
+	for _, leaf := range l.Leaves {
+		if leaf.Since.After(latest) {
+			latest = leaf.Since
+		}
+	}
 	return latest
 }
 
-// BegunBefore returns the number below which every transaction had begun at a time, as far as ranges and marks tell; 0 if
+// BegunBefore returns the number below which every transaction had begun at a time, as far as ranges, leaves and marks tell; 0 if
 // all of them are younger.
 func (l *Ledger) BegunBefore(at time.Time) (highest XID) {
 	for _, m := range l.Marks {
@@ -339,6 +350,11 @@ func (l *Ledger) BegunBefore(at time.Time) (highest XID) {
 			if !r.Since.After(at) {
 				highest = max(highest, r.From)
 			}
+		}
+	}
+	for _, leaf := range l.Leaves {
+		if !leaf.Since.IsZero() && !leaf.Since.After(at) {
+			highest = max(highest, leaf.From)
 		}
 	}
 	return highest
