@@ -17,7 +17,7 @@ import (
 func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed) error {
 	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
 	defer cancel()
-	if err := r.pruneOnce(ctx, 0); err != nil {
+	if _, err := r.pruneOnce(ctx, 0); err != nil {
 		return err
 	}
 	kept, err := r.remainingIDs(ctx)
@@ -33,16 +33,16 @@ func (r *round) mustKeepUndelivered(ctx context.Context, rows []judge.Committed)
 	return nil
 }
 
-// pruneOnce runs a pass without a retention. The pass itself may fail, because the relays or the server may be down.
-func (r *round) pruneOnce(ctx context.Context, confirmWithin time.Duration) error {
+// pruneOnce runs a pass without a retention, and returns its log. The pass itself may fail, because the relays or the server may be down.
+func (r *round) pruneOnce(ctx context.Context, confirmWithin time.Duration, options ...string) (log string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
 	defer cancel()
-	once, err := r.launchPruner("-once", "-confirm.timeout", confirmWithin.String(), "-retention", "0s")
+	once, err := r.launchPruner(append([]string{"-once", "-confirm.timeout", confirmWithin.String(), "-retention", "0s"}, options...)...)
 	if err != nil {
-		return err
+		return "", err
 	}
 	_, err = once.Wait(ctx)
-	return errors.Join(err, once.Close())
+	return once.Stdout() + once.Stderr(), errors.Join(err, once.Close())
 }
 
 // remainingIDs returns the ids in the outbox tables, including an added one, and in the predecessor of public.outbox after a swap.

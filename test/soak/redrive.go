@@ -116,7 +116,7 @@ func (r *round) lastRedrive(ctx context.Context) error {
 	if err := r.awaitHandled(ctx); err != nil {
 		return err
 	}
-	if err := r.pruneAndCheck(ctx); err != nil {
+	if _, err := r.pruneAndCheck(ctx); err != nil {
 		return err
 	}
 	for _, o := range r.outputs {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -75,8 +76,43 @@ func (r *round) watchRetention(ctx context.Context) {
 }
 
 // pruneAndCheck gives the pruner the time to prove the newest rows, and checks what it has deleted.
-func (r *round) pruneAndCheck(ctx context.Context) error {
-	return errors.Join(r.pruneOnce(ctx, 3*time.Second), r.checkRetention(ctx))
+func (r *round) pruneAndCheck(ctx context.Context, options ...string) (log string, _ error) {
+	log, err := r.pruneOnce(ctx, 3*time.Second, options...)
+	return log, errors.Join(err, r.checkRetention(ctx))
+}
+
+var unprovenRemedy = regexp.MustCompile(`"table":"public\.outbox".*"remedy":"-once (-assume\.relayed\.before) ([^"]+)"`)
+
+// releaseAttachedRows follows the remedy in the pruner's log for the rows that an attached partition received
+// before the pruner first saw it. It fails while the original partition has a dead letter, which needs no remedy.
+func (r *round) releaseAttachedRows(ctx context.Context, log string) error {
+	remedy := unprovenRemedy.FindStringSubmatch(log)
+	if remedy == nil || !r.plan.draws(partitionsAdded) {
+		return nil
+	}
+	var original map[string]bool
+	err := r.withConn(ctx, func(conn *pgx.Conn) (err error) {
+		original, err = r.queryEventIDs(ctx, conn, `SELECT id::text, aggregatetype::text FROM day_0`)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.mustLackDeadLetters(original); err != nil {
+		return err
+	}
+	r.note("releasing the rows of the attached partitions with %v", remedy[1:])
+	_, err = r.pruneAndCheck(ctx, remedy[1:]...)
+	return err
+}
+
+func (r *round) mustLackDeadLetters(kept map[string]bool) error {
+	for _, record := range r.outputs[0].deadLetters.Records() {
+		if kept[record.ID] {
+			return fmt.Errorf("the row of %s is still in the table", record.ID)
+		}
+	}
+	return nil
 }
 
 // mustPruneRedriven demands that the rows of the dead letters go after the last redrive. Otherwise,
@@ -90,16 +126,15 @@ func (r *round) mustPruneRedriven(ctx context.Context) {
 	pruning, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	err := wait.Poll(pruning, 200*time.Millisecond, func(context.Context) error {
-		if err := r.pruneAndCheck(ctx); err != nil {
+		log, err := r.pruneAndCheck(ctx)
+		if err != nil {
+			return err
+		}
+		if err := r.releaseAttachedRows(ctx, log); err != nil {
 			return err
 		}
 		kept, err := r.remainingIDs(ctx)
-		for _, record := range r.outputs[0].deadLetters.Records() {
-			if kept[record.ID] {
-				return fmt.Errorf("the row of %s is still in the table", record.ID)
-			}
-		}
-		return err
+		return errors.Join(err, r.mustLackDeadLetters(kept))
 	})
 	if err != nil {
 		r.fail("resent dead letters are not pruned: %v", err)

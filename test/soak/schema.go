@@ -16,7 +16,7 @@ func schemaKinds() []*kind {
 		{name: "table-swapped-undrained", uses: table, weight: 2, halts: true, replaces: true, reorders: true, polls: true, layouts: identity, do: swapTable},
 		{name: "table-becomes-partition", uses: table, weight: 2, halts: true, replaces: true, layouts: []layout{serialTable}, do: attachToNewParent},
 		{name: "partitions-rotated", uses: table, weight: 4, halts: true, layouts: partitioned, do: rotatePartitions},
-		{name: "partitions-added", uses: table, weight: 3, gentle: true, layouts: partitioned, do: addPartitions},
+		{name: partitionsAdded, uses: table, weight: 3, gentle: true, layouts: partitioned, do: addPartitions},
 	}
 }
 
@@ -73,6 +73,8 @@ func nextPartition(day int) []string {
 		fmt.Sprintf(`ALTER TABLE outbox ALTER day SET DEFAULT %d`, day),
 	}
 }
+
+const partitionsAdded = "partitions-added"
 
 func addPartitions(ctx context.Context, r *round, f fault) error {
 	return r.steps(ctx, f, append(nextPartition(1), nextPartition(2)...)...)

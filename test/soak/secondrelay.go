@@ -64,7 +64,8 @@ func stopSecondRelay(ctx context.Context, r *round, f fault) (err error) {
 		return err
 	}
 	pause(ctx, f.lasts)
-	return errors.Join(r.pruneAndCheck(ctx), r.second.start())
+	_, err = r.pruneAndCheck(ctx)
+	return errors.Join(err, r.second.start())
 }
 
 // judgeSecondRelay compares its topics with the ledger.
