@@ -42,7 +42,7 @@ var columns = map[section][]metric{
 	slotLoss:      {resumed, streamsAgain},
 	verification:  {verifySpeed, speed, verifyMemory},
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
-	databaseCost:  {serverLoad, statements, walRate, median, share, memory},
+	databaseCost:  {serverLoad, statements, walRate, memory},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
 }
@@ -107,7 +107,7 @@ func tableRead(title string, args ...string) comparison {
 		}
 		return list
 	}
-	c := drained(databaseDelay, extra, title, shape{rows: 2_000_000, perTxn: 1000, stride: 1, who: who})
+	c := drained(databaseDelay, long, title, shape{rows: 2_000_000, perTxn: 1000, stride: 1, who: who})
 	distant := delayed(nameRelay, overseas)
 	const rowsInFlight = 32 // megabytes, which only a distant database needs
 	c.goals = []goal{
@@ -144,9 +144,9 @@ func catalog() []comparison {
 	return []comparison{
 		streamed(short, "1 row per transaction",
 			shape{rows: 200_000, perTxn: 1, close: true, who: (*lab).everybody}, faster(nameRelay, nameReceive, 1.8)),
-		streamed(extra, "1 row per transaction, Unix socket",
+		streamed(long, "1 row per transaction, Unix socket",
 			shape{rows: 100_000, perTxn: 1, socket: true, who: (*lab).readers}),
-		streamed(extra, "1 row per transaction, TLS",
+		streamed(long, "1 row per transaction, TLS",
 			shape{rows: 100_000, perTxn: 1, tls: true, who: (*lab).readers}),
 		streamed(long, "10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, who: (*lab).usual}),
@@ -154,32 +154,33 @@ func catalog() []comparison {
 			shape{rows: 300_000, perTxn: 100, close: true, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.85)),
 		streamed(normal, "one transaction",
 			shape{rows: 250_000, perTxn: 250_000, who: (*lab).usual}, faster(nameRelay, nameReceive, 0.95)),
-		streamed(extra, "100 rows per transaction, 50 topics",
+		streamed(long, "100 rows per transaction, 50 topics",
 			shape{rows: 250_000, perTxn: 100, topics: 50, who: (*lab).usual}),
 		streamed(long, "100 rows per transaction, 1,000 topics of one partition",
 			shape{rows: 500_000, perTxn: 100, topics: 1000, partitions: 1, who: (*lab).relays}),
 		streamed(normal, "100 rows of 3 kB per transaction",
 			shape{rows: 60_000, perTxn: 100, payload: 3_000, who: (*lab).usual}),
-		streamed(normal, "10 rows of 100 kB per transaction",
+		streamed(long, "10 rows of 100 kB per transaction",
 			shape{rows: 2_000, perTxn: 10, payload: 100_000, who: (*lab).usual}),
 
 		drained(sustainedRate, extra, "long backlog",
-			shape{rows: 3_000_000, perTxn: 1, timeout: 5 * time.Minute, who: (*lab).relayAndDebezium}),
+			shape{rows: 2_000_000, perTxn: 1, timeout: 5 * time.Minute, who: (*lab).relayAndDebezium}),
 
 		drained(polled, short, "polling",
 			shape{rows: 300_000, perTxn: 100, close: true, who: (*lab).pollers}, pollingGoals...),
-		drained(polled, normal, "polling beside an open transaction",
+		drained(polled, long, "polling beside an open transaction",
 			shape{rows: 300_000, perTxn: 100, held: true, who: (*lab).pollers}, pollingGoals...),
-		gapped(normal, 100_000),
+		gapped(long, 100_000),
 		gapped(long, 1_000_000),
 
 		drained(features, normal, "options, 10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, close: true, who: (*lab).features},
-			faster(nameRecover, nameRelay, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95)),
-		drained(features, normal, "four headers per event",
+			faster(nameRecover, nameRelay, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95),
+			faster(nameRecover, nameBaseline, 1)),
+		drained(features, long, "four headers per event",
 			shape{rows: 300_000, perTxn: 10, headers: true, close: true, who: (*lab).withHeaders}, faster(nameHeaders, nameRelay, 0.85)),
 
-		drained(brokerDelay, normal, "distant broker",
+		drained(brokerDelay, long, "distant broker",
 			shape{rows: 60_000, perTxn: 100, payload: 3_000, partitions: 6, who: (*lab).distantBroker},
 			faster(delayed(nameRelay, far), nameRelay, 0.7)),
 		drained(databaseDelay, normal, "distant database, replication",
@@ -189,7 +190,7 @@ func catalog() []comparison {
 		tableRead("distant database, snapshot", "-snapshot.mode", "always"),
 		tableRead("distant database, resend", "-resend", "true", "-resend.confirm"),
 
-		live(extra, 50, (*lab).live),
+		live(long, 50, (*lab).live),
 		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4)),
 		live(long, 2000, (*lab).live),
 		live(extra, 5000, (*lab).liveBusy),
@@ -199,12 +200,12 @@ func catalog() []comparison {
 			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameRecover, renamed(nameRecover, nameBaseline), serverLoad, 1.15)),
 		steadily(databaseCost, normal, "one idle table", workload{tables: 1, who: (*lab).idlers},
 			append(noCostlierGoals(), atMost(nameEmbedded, memory, 100))...),
-		steadily(tenants, normal, "300 idle tables", workload{tables: 300, who: (*lab).idleTenants}, idleTenantGoals()...),
+		steadily(tenants, long, "300 idle tables", workload{tables: 300, who: (*lab).idleTenants}, idleTenantGoals()...),
 		steadily(tenants, normal, "tenants, 1% active", workload{tables: 1000, active: 10, rate: 100, prunes: true, who: (*lab).busyTenants},
 			busyTenantGoals()...),
 
 		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
-		verified(normal, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
+		verified(long, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
 		verified(long, "verify, large table, 30 B rows", shape{rows: 10_000_000, perTxn: 1000, payload: 30, stride: 1}),
 
 		largeComparison("large outbox", largestOutbox/10),

@@ -133,16 +133,16 @@ func (l *lab) everybody() []contender {
 	return slices.Concat(l.readers(), []contender{producer}, l.debeziums(throughputConnector, throughputWorker))
 }
 
-// usual adds the slow programs only to a full run.
+// usual adds the other programs only to a full run.
 func (l *lab) usual() []contender {
 	if l.full {
 		return l.everybody()
 	}
-	return l.readers()
+	return l.relays()
 }
 
 func (l *lab) features() []contender {
-	return []contender{l.streaming(), l.recovering(), l.transactional(), l.avro()}
+	return slices.Concat([]contender{l.streaming()}, l.withBaseline(l.recovering(), "-slot.recover"), []contender{l.transactional(), l.avro()})
 }
 
 func (l *lab) withHeaders() []contender {
@@ -150,7 +150,7 @@ func (l *lab) withHeaders() []contender {
 }
 
 func (l *lab) relayAndDebezium() []contender {
-	return append([]contender{l.streaming()}, tunedOnly(l.debeziums(throughputConnector, throughputWorker))...)
+	return append([]contender{l.recovering()}, tunedOnly(l.debeziums(throughputConnector, throughputWorker))...)
 }
 
 func tunedOnly(debeziums []contender) []contender {
@@ -207,15 +207,15 @@ func distantDatabaseGoals(name string) (goals []goal) {
 	return goals
 }
 
-// live are the contenders of every latency comparison.
+// live compares both modes with a minimal program.
 func (l *lab) live() []contender { return []contender{l.streaming(), l.polling(), l.both()} }
 
 func (l *lab) liveEverybody() []contender {
-	return slices.Concat(l.relays(), []contender{l.polling(), l.transactional(), l.both()}, l.debeziums(latencyConnector, latencyWorker))
+	return slices.Concat(l.relays(), []contender{l.recovering(), l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
 }
 
 // liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.
-func (l *lab) liveBusy() []contender { return append(l.live(), l.recovering()) }
+func (l *lab) liveBusy() []contender { return []contender{l.streaming(), l.recovering(), l.polling()} }
 
 // startJava runs Kafka's own producer benchmark. A payload file saves it from generating random bytes for each record.
 func (l *lab) startJava(_ context.Context, j job) (*procs.Proc, error) {

@@ -50,6 +50,9 @@ func (l *lab) cost(ctx context.Context, w workload) (b *board, err error) {
 		}
 	}()
 	plan := trial{contenders: w.who(l), rounds: l.rounds, timeout: 3 * time.Minute}
+	if w.prunes && !l.full { // it shows growth by a factor of ten, and each round takes minutes
+		plan.rounds = 1
+	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (r result, err error) {
 		w := w.of(c, l.rows)
 		if databases[c.name] == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	largestOutbox   = 10_000_000
+	largestOutbox   = 2_000_000
 	largeTimeout    = 20 * time.Minute // of one operation, and of loading the rows
 	largeDeadLetter = 30_000           // bytes, which exceed the max.request.size of the relay that loads the topics
 )

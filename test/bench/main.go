@@ -49,7 +49,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // measure runs the selected comparisons and prints the report. It prints what it has after a failure or an interrupt too.
 func measure(ctx context.Context, o options, stdout, stderr io.Writer) error {
 	if o.render {
-		return publish(o.root)
+		boards, err := loadResults(o.root)
+		if err != nil {
+			return err
+		}
+		return publish(o.root, boards...)
 	}
 	if o.limit > 0 {
 		var cancel context.CancelFunc
@@ -93,7 +97,7 @@ func (l *lab) measure(ctx context.Context) (boards []*board, err error) {
 		b.Section, b.Title, b.Facts = c.section, c.title, facts
 		boards = append(boards, b)
 		if l.write {
-			errs = append(errs, publish(l.root, b))
+			errs = append(errs, publish(l.root, boards...))
 		}
 	}
 	return boards, errors.Join(errs...)

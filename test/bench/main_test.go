@@ -140,7 +140,7 @@ func read(t *testing.T, root, file string) string {
 	return string(text)
 }
 
-func TestPublishReplacesOnlyWhatWasMeasured(t *testing.T) {
+func TestPublishKeepsOnlyOneRun(t *testing.T) {
 	t.Parallel()
 	measured := func(c comparison, command string, rate float64) *board {
 		return &board{
@@ -156,14 +156,14 @@ func TestPublishReplacesOnlyWhatWasMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := read(t, root, pageFile)
-	for _, want := range []string{"111", "333", "first command", "second command", "| " + all[1].title + " | `second command` |"} {
+	for _, want := range []string{"333", "second command"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
 	for _, file := range []string{pageFile, chartFile, resultsFile} {
-		text := strings.Replace(read(t, root, file), "ARGS='-baseline bin/old-relay'", "", 1) // the page documents the flag
-		if found := regexp.MustCompile(`(?i)[ >]222\b|[ >]999\b|baseline|goal`).FindString(text); found != "" {
+		text := read(t, root, file)
+		if found := regexp.MustCompile(`(?i)[ >](111|222|999)\b|first command|baseline|goal`).FindString(text); found != "" {
 			t.Errorf("%s contains %q", file, found)
 		}
 	}
@@ -190,8 +190,8 @@ func TestEverySection(t *testing.T) {
 	need.FullSuite(t, "PostgreSQL and Kafka")
 	var stdout, stderr bytes.Buffer
 	o, err := parse([]string{
-		"-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
-		"-shapes", "^1 row per transaction$|beside|gaps|options|distant broker|database, polling|^500|slot lost|verify|long backlog|one table at|1% active|ten times the rows",
+		"-full", "-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
+		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|ten times the rows",
 	}, &stderr)
 	if err != nil {
 		t.Fatal(err)

@@ -21,17 +21,13 @@ const (
 
 var generated = map[string]string{pageFile: pageTemplate, chartFile: chartTemplate}
 
-// publish replaces the published results of the measured comparisons, keeps the others, and regenerates the page.
+// publish replaces the published results with those of one run, and regenerates the page. Figures of different runs are not
+// comparable, so it keeps none of the earlier ones.
 func publish(root string, measured ...*board) error {
-	stored, err := loadResults(root)
-	if err != nil {
-		return err
-	}
-	candidates := slices.Concat(measured, stored)
 	r := report{Published: true}
 	for _, c := range catalog() {
-		if i := slices.IndexFunc(candidates, func(b *board) bool { return b.Title == c.title }); i >= 0 {
-			r.Boards = append(r.Boards, candidates[i].public())
+		if i := slices.IndexFunc(measured, func(b *board) bool { return b.Title == c.title }); i >= 0 {
+			r.Boards = append(r.Boards, measured[i].public())
 		}
 	}
 	if len(r.Boards) == 0 {

@@ -20,10 +20,7 @@ const (
 	chartTemplate = "chart.svg.tmpl"
 )
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"rounded": rounded, "join": strings.Join, "inCell": inCell}).ParseFS(texts, "*.tmpl"))
-
-// inCell escapes text for a Markdown table.
-func inCell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"rounded": rounded}).ParseFS(texts, "*.tmpl"))
 
 // report is what the templates show.
 type report struct {
@@ -39,37 +36,17 @@ func (r report) text(name string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// invocation is one execution of the benchmark, and the workloads whose figures come from it.
-type invocation struct {
-	facts
-	Workloads []string
-}
-
-// Invocations returns where the figures come from, the largest part first.
-func (r report) Invocations() []invocation {
-	var all []invocation
-	for _, b := range r.Boards {
-		i := slices.IndexFunc(all, func(in invocation) bool { return in.facts == b.Facts })
-		if i < 0 {
-			i, all = len(all), append(all, invocation{facts: b.Facts})
-		}
-		all[i].Workloads = append(all[i].Workloads, b.Title)
-	}
-	slices.SortStableFunc(all, func(a, b invocation) int { return len(b.Workloads) - len(a.Workloads) })
-	return all
-}
+// Facts describes the run that all figures come from.
+func (r report) Facts() facts { return r.Boards[0].Facts }
 
 // Table returns the table of a section, whose first metric has a range and is related to the first program's. Without
-// results it returns "", or a note on the published page, whose headings are link targets.
+// results it returns "".
 func (r report) Table(s section) (string, error) {
 	metrics, ok := columns[s]
 	if !ok {
 		return "", fmt.Errorf("unknown section %q", s)
 	}
 	boards := slices.DeleteFunc(slices.Clone(r.Boards), func(b *board) bool { return b.Section != s })
-	if len(boards) == 0 && r.Published {
-		return fmt.Sprintf("Not measured. Run `go run ./test/bench -parts=%s -write`.", s), nil
-	}
 	if len(boards) == 0 {
 		return "", nil
 	}
