@@ -144,6 +144,7 @@ func TestFastShutdownWithOthersBacklog(t *testing.T) {
 	p := r.stream(t)
 	r.insert(t, "r1")
 	r.records(t, "r1")
+	r.awaitConfirmationVerified(t)
 	pid := scalar[int](t, r.db.DSN, `SELECT active_pid FROM pg_replication_slots WHERE slot_name = '`+r.db.Name+`'`)
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil { // it is slow
 		t.Fatal(err)
