@@ -1,15 +1,13 @@
 package recovery_test
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
-	"github.com/outbox-relay/outbox-relay/test/harness/wait"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 // inBothSetups runs a test with a checkpoint, and with only the slot's continuity. The relay is streaming.
@@ -77,15 +75,10 @@ func (r *rig) confirmationDelay() time.Duration {
 
 func TestCrashCausesNoRecoveryAndDuplicatesAboutASecond(t *testing.T) {
 	inBothSetups(t, func(t *testing.T, r *rig) {
-		// An event that directly follows a confirmation waits longest. A busy machine may need several attempts.
+		// An event that directly follows a confirmation waits longest.
 		const aboutASecond = 1500 * time.Millisecond
 		r.confirmationDelay()
-		wait.Until(t, deployment.Timeout, "a prompt confirmation", func(context.Context) error {
-			if delay := r.confirmationDelay(); delay > aboutASecond {
-				return fmt.Errorf("it took %s", delay)
-			}
-			return nil
-		})
+		timed.AtMost(t, "the confirmation", r.confirmationDelay(), aboutASecond)
 		confirmed := r.Committed()
 		r.confirmationDelay()
 		for range 3 {
