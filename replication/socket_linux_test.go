@@ -76,7 +76,7 @@ func TestRowsArriveUnderGVisor(t *testing.T) {
 		return exec.CommandContext(t.Context(), "runsc", append(flags, args...)...).CombinedOutput()
 	}
 	if out, err := sandboxed(os.Args[0], "-test.list=^TestSocket$"); err != nil {
-		t.Skipf("runsc (Debian's package of gVisor) cannot run tests here: %v\n%s", err, out)
+		need.Missing(t, "runsc (Debian's package of gVisor) cannot run tests here: %v\n%s", err, out)
 	}
 	if out, err := sandboxed(os.Args[0], "-test.run=^TestSocket$", "-test.timeout=1m"); err != nil {
 		t.Errorf("%v\n%s", err, out)

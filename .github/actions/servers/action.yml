@@ -17,11 +17,16 @@ runs:
         key: servers-${{ inputs.postgresql }}-${{ hashFiles('test/**/pom.xml', 'test/harness/pgserver/*.go') }}
         restore-keys: servers-${{ inputs.postgresql }}-
     # The runner's own pg_dump rejects a newer server, and its PgBouncer does not support replication.
+    # The test of pg_upgrade starts from the oldest supported version.
     - name: Install PostgreSQL and PgBouncer
       shell: bash
       env:
         MAJOR: ${{ inputs.postgresql }}
       run: |
         sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y
-        sudo apt-get install -y pgbouncer "postgresql-$MAJOR"
+        sudo apt-get install -y pgbouncer postgresql-14 "postgresql-$MAJOR"
         echo "OUTBOX_TEST_PG_VERSION=$MAJOR" >>"$GITHUB_ENV"
+    # Ubuntu restricts the user namespaces in which gVisor runs without root.
+    - name: Allow user namespaces
+      shell: bash
+      run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
