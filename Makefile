@@ -116,7 +116,7 @@ suites: prepare-all
 	exit $$status
 
 .PHONY: race
-race: ## Run all tests that no other part of make qualify has, with the race detector
+race: ## Run all tests that no other part of make qualify has; the race detector covers the packages and four suites' relays
 	@$(MAKE) suites RACE=1
 
 .PHONY: releases

@@ -34,7 +34,7 @@ type setup struct {
 	dead   bool             // no broker is there
 	fake   []kfake.Opt      // if set, the brokers are inside the test
 	table  string           // DDL of the table outbox; empty for Debezium's default columns
-	plain  bool             // without the race detector, also in CI
+	plain  bool             // without the race detector, also in make race
 }
 
 // rig is what stands around the relays of one test: a database with an outbox, a slot nobody else uses, two aggregate

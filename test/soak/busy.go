@@ -30,7 +30,7 @@ const (
 	longBusyFault = 36 * time.Second
 )
 
-// drawsBusy draws no lot, so the fixed seeds of CI keep their plans.
+// drawsBusy draws no lot, so the fixed seeds keep their plans.
 func drawsBusy(seed uint64) bool { return seed%busyShare == 0 }
 
 // drawBusy draws one or two faults that last for seconds, in half of the rounds with a progress table and a standby relay.

@@ -58,7 +58,7 @@ func main() {
 		}
 		return nil
 	})
-	ci := flag.Bool("ci", false, "run the fixed seeds of CI, the odd ones with transactions")
+	ci := flag.Bool("ci", false, "run the fixed seeds, the odd ones with transactions")
 	flag.BoolVar(&c.logs, "logs", false, "also keep the logs of rounds that pass")
 	flag.BoolVar(&c.race, "race", false, "build the relay with the race detector; its memory is not judged then")
 	flag.StringVar(&c.only, "only", "", "regular expression for the `kinds` of faults; changes what a seed means")

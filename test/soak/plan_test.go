@@ -56,7 +56,7 @@ func TestCISeeds(t *testing.T) {
 	var drawn, transactional []string
 	for _, seed := range ciSeeds {
 		if drawsBusy(seed) {
-			t.Errorf("seed %d draws a busy database, which takes too long for CI", seed)
+			t.Errorf("seed %d draws a busy database, which takes too long for a fixed seed", seed)
 		}
 		for _, f := range draw(seed, allKinds(), "").faults {
 			if drawn = append(drawn, f.kind.name); seed%2 == 1 {

@@ -3,7 +3,7 @@ package proctest
 import "os"
 
 // EnvRace is the environment variable that turns the race detector on in the relays of suites that call DetectRaces.
-// CI sets it. Such a relay needs several times the CPU.
+// make race sets it. Such a relay needs several times the CPU.
 const EnvRace = "OUTBOX_TEST_RACE"
 
 // RaceEnabled reports whether EnvRace is set.
