@@ -7,18 +7,16 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
-// The numbering of a dropped table can no longer be checked, so its progress row must not filter the new slot.
-// Here, that row covers the position of an event that polling has never seen.
-func TestTableDroppedDuringRecoveryLosesNoEventOfNewSlot(t *testing.T) {
-	t.Parallel()
-	r := start(t, deployment.Config{
+// startDelayedRecovery returns a rig whose recovery has polled an event of billing.outbox that the new slot also has.
+// The relay returns to the WAL when finish is called.
+func startDelayedRecovery(t *testing.T) (r *rig, finish func()) {
+	t.Helper()
+	r = start(t, deployment.Config{
 		Schemas: []string{"public", "billing"},
 		Options: []string{"transactional.id=" + kafkatest.UniquePrefix(t) + "relay", "topic.creation.enable=true"},
 	})
 	r.StopWriting()
 	r.awaitCheckpoint()
-	insert := `INSERT INTO billing.outbox (id, aggregatetype, aggregateid, type, payload)
-		VALUES (gen_random_uuid(), '` + r.AggregateType("billing") + `', gen_random_uuid(), 'Changed', '{"version": 1}')`
 
 	// A writer without a transaction id delays the return to the WAL, but not the creation of the slot.
 	writer := r.Connect()
@@ -27,14 +25,69 @@ func TestTableDroppedDuringRecoveryLosesNoEventOfNewSlot(t *testing.T) {
 	mark := r.relay.Mark()
 	r.dropSlotInOutage()
 	r.awaitLog(mark, "still open or prepared")
-	r.Exec(insert)
+	r.Exec(r.insertBillingSQL())
 	r.Await(`SELECT mode = 'polling' AND done = (SELECT max(position) FROM billing.outbox)
 		FROM outbox_relay WHERE outbox = 'billing.outbox'::regclass`)
 
-	r.Exec(`TRUNCATE billing.outbox RESTART IDENTITY; ` + insert + `; DROP SCHEMA billing CASCADE`)
-	_, err = writer.Exec(r.Context(), `COMMIT`)
-	r.must(err)
-	r.awaitLog(mark, "slot recovery complete")
+	return r, func() {
+		_, err := writer.Exec(r.Context(), `COMMIT`)
+		r.must(err)
+		r.awaitLog(mark, "slot recovery complete")
+	}
+}
+
+func (r *rig) insertBillingSQL() string {
+	return `INSERT INTO billing.outbox (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), '` + r.AggregateType("billing") + `', gen_random_uuid(), 'Changed', '{"version": 1}')`
+}
+
+// afterProgressUpdate runs a statement at the end of the first transaction whose change to a progress row meets a condition.
+// It returns a function that waits for that.
+func (r *rig) afterProgressUpdate(name, condition, statement string) (await func()) {
+	r.Exec(`CREATE SEQUENCE ` + name + `;
+		CREATE FUNCTION ` + name + `() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
+			BEGIN IF nextval('public.` + name + `') = 1 THEN ` + statement + `; END IF; RETURN NULL; END $$;
+		CREATE CONSTRAINT TRIGGER ` + name + ` AFTER UPDATE ON outbox_relay INITIALLY DEFERRED
+			FOR EACH ROW WHEN (` + condition + `) EXECUTE FUNCTION ` + name + `()`)
+	return func() { r.Await(`SELECT is_called FROM ` + name) }
+}
+
+// The switch to replication has checked the table's numbering, so its progress row still says which streamed events were polled.
+func TestTableDroppedRightAfterRecoveryCausesNoDuplicate(t *testing.T) {
+	t.Parallel()
+	for name, interrupted := range map[string]bool{"first stream": false, "second stream": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, finish := startDelayedRecovery(t)
+			awaitDrop := r.afterProgressUpdate("drop_table", `old.mode = 'polling' AND new.mode = 'replication'`,
+				`DROP SCHEMA billing CASCADE`)
+			awaitInterruption := func() {}
+			if interrupted {
+				awaitInterruption = r.afterProgressUpdate("end_stream", `old.owner IS NULL AND new.owner IS NOT NULL AND new.mode = 'replication'`,
+					`PERFORM pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = new.name`)
+			}
+			finish()
+			awaitDrop()
+			awaitInterruption()
+			r.Exec(r.InsertSQL())
+			r.awaitCheckpoint()
+
+			report := r.Judge()
+			r.must(report.AtLeastOnce())
+			if report.Repeats() > 0 {
+				t.Errorf("events were sent again: %v", report)
+			}
+		})
+	}
+}
+
+// The numbering of a table that is dropped before the switch can no longer be checked, so its progress row must not filter the new slot.
+// Here, that row covers the position of an event that polling has never seen.
+func TestTableDroppedDuringRecoveryLosesNoEventOfNewSlot(t *testing.T) {
+	t.Parallel()
+	r, finish := startDelayedRecovery(t)
+	r.Exec(`TRUNCATE billing.outbox RESTART IDENTITY; ` + r.insertBillingSQL() + `; DROP SCHEMA billing CASCADE`)
+	finish()
 
 	report := r.Judge()
 	r.must(report.AtLeastOnce())

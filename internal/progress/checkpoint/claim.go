@@ -10,22 +10,28 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
-// load reads the progress rows, which must all be in replication mode.
-func (s *Session) load(ctx context.Context) (rows []progress.Row, err error) {
+// load reads the progress rows of the tables that exist, which must all be in replication mode.
+func (s *Session) load(ctx context.Context) ([]progress.Row, error) {
+	rows, err := s.loadWithDropped(ctx)
+	return withoutDropped(rows), err
+}
+
+// loadWithDropped is load with the rows of dropped tables.
+func (s *Session) loadWithDropped(ctx context.Context) (all []progress.Row, err error) {
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		rows, err = s.cfg.store().Load(ctx, s.link.conn)
+		all, err = s.cfg.store().Load(ctx, s.link.conn)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.checkpointed = anyCheckpoint(rows)
-	rows = withoutDropped(rows)
+	s.checkpointed = anyCheckpoint(all)
+	rows := withoutDropped(slices.Clone(all))
 	s.migrated = len(rows) == 0 || rows[0].Migrated // the row of a relay without positions is never older
 	if s.cfg.Recover && !s.migrated {
 		return nil, s.cfg.store().NotMigrated()
 	}
-	return rows, s.cfg.store().CheckMode(rows, progress.Streams)
+	return all, s.cfg.store().CheckMode(rows, progress.Streams)
 }
 
 // storedUntil returns a WAL position after every commit that the rows may cover.
@@ -77,8 +83,10 @@ func (s *Session) claimAgain(ctx context.Context) error {
 // own acquires all rows, or those without an owner.
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 	claim := progress.Claim{All: all, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
+	// If this stream ends early, the next one must find the same rows for its filter.
+	inUse := slices.AppendSeq(s.filter.tablesAfter(s.ledger.confirmed()), maps.Keys(s.tables))
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		if err := s.cfg.store().Tidy(ctx, s.link.conn, slices.Collect(maps.Keys(s.tables))); err != nil {
+		if err := s.cfg.store().Tidy(ctx, s.link.conn, inUse); err != nil {
 			return err
 		}
 		rows, err = s.cfg.store().Claim(ctx, s.link.conn, claim)

@@ -27,11 +27,25 @@ type filter struct {
 	at  int              // index of the position column in rel, or -1
 }
 
-func (f *filter) load(rows []progress.Row) {
+// load also takes the rows of dropped tables, whose events the slot may still have. Such a row has a FilterUntil only if
+// the table outlived the switch, which checked its numbering. After a dump and restore, its OID may mean another table.
+func (f *filter) load(rows []progress.Row, systemID string) {
 	f.rows = make(map[uint32]*progress.Row, len(rows))
 	for _, row := range rows {
-		f.rows[row.OID], f.until = &row, max(f.until, row.FilterUntil)
+		if !row.Dropped || row.State.Origin == (cursor.Origin{System: systemID, Table: row.OID}) {
+			f.rows[row.OID], f.until = &row, max(f.until, row.FilterUntil)
+		}
 	}
+}
+
+// tablesAfter returns the tables of which a stream from a WAL position may have polled rows.
+func (f *filter) tablesAfter(confirmed pglogrepl.LSN) (tables []uint32) {
+	for oid, row := range f.rows {
+		if confirmed < row.FilterUntil {
+			tables = append(tables, oid)
+		}
+	}
+	return tables
 }
 
 // loadPartitions looks up the partitions of the tables that have a progress row.

@@ -143,9 +143,10 @@ func (s *Session) begin(ctx context.Context) error {
 		}
 		s.gate.loadedAt = now
 	}
-	rows, err := s.load(ctx)
+	rows, err := s.loadWithDropped(ctx)
 	if err == nil {
-		s.filter.load(rows)
+		s.filter.load(rows, s.stream.Start.SystemID)
+		rows = withoutDropped(rows)
 		if !s.Past(s.stream.Start.Confirmed) {
 			err := s.onCatalog(ctx, func(ctx context.Context) error { return s.filter.loadPartitions(ctx, s.link.conn, s.cfg.Name) })
 			if err != nil {

@@ -1,0 +1,51 @@
+package checkpoint
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+)
+
+func TestFilterUsesRowOfDroppedTableOnlyIfSwitchOnThisServerCheckedIt(t *testing.T) {
+	const (
+		system, table    = "7001", 16400
+		commit, switched = pglogrepl.LSN(90), pglogrepl.LSN(100)
+	)
+	here := cursor.Origin{System: system, Table: table}
+	for _, c := range []struct {
+		name        string
+		origin      cursor.Origin
+		filterUntil pglogrepl.LSN
+		polled      bool
+	}{
+		{"dropped after the switch", here, switched, true},
+		{"dropped before the switch", here, 0, false},
+		{"restored from a dump", cursor.Origin{System: "7002", Table: table}, switched, false},
+		{"row of another table", cursor.Origin{System: system, Table: table + 1}, switched, false},
+		{"origin unknown", cursor.Origin{}, switched, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			row := progress.Row{OID: table, Dropped: true, FilterUntil: c.filterUntil, State: progress.State{Origin: c.origin}}
+			row.Done = 5
+			var f filter
+			f.load([]progress.Row{row}, system)
+
+			if got := f.polled(table, row.Done, commit); got != c.polled {
+				t.Errorf("an event from before the switch counts as polled: %v, want %v", got, c.polled)
+			}
+			if f.polled(table, row.Done+1, commit) || f.polled(table, row.Done, switched) {
+				t.Error("an event that polling has not read counts as polled")
+			}
+			if got := slices.Contains(f.tablesAfter(commit), table); got != c.polled {
+				t.Errorf("the row is kept for the next stream: %v, want %v", got, c.polled)
+			}
+			if tables := f.tablesAfter(switched); len(tables) > 0 {
+				t.Errorf("the rows of %v are kept after the stream has passed the switch", tables)
+			}
+		})
+	}
+}
