@@ -133,6 +133,9 @@ func (s *Source) checkNumbering(ctx context.Context, o *outbox) error {
 	if err != nil {
 		return err
 	}
+	if seen.Definition != o.numbered.Definition { // the name may belong to another table by now
+		return pinnedsql.Changed(fmt.Errorf("%s was altered or replaced during the switch to replication", o))
+	}
 	reset, err := o.numbered.Check(ctx, s.conn, &o.acked, o.verified, seen)
 	if err == nil && reset == nil {
 		reset, err = o.numbered.CheckHead(ctx, s.conn, o.head.current, o.acked.Done)

@@ -64,3 +64,21 @@ func TestHandOverFailsAfterLastMinuteReset(t *testing.T) {
 	}
 	rows(startRelay(t, db)).want(t, "new")
 }
+
+// The numbering of the replacement says nothing about that of the table which was polled.
+func TestHandOverFailsAfterLastMinuteReplacement(t *testing.T) {
+	t.Parallel()
+	db := outboxDB(t)
+	write(t, db.Connect(t), "old")
+	r := startRelay(t, db)
+	r.source.HandOver()
+	<-r.done
+	db.Exec(t, `TRUNCATE outbox RESTART IDENTITY; INSERT INTO outbox VALUES ('new');
+		DROP TABLE outbox;
+		CREATE TABLE outbox (id text PRIMARY KEY, payload text, position int8 GENERATED ALWAYS AS IDENTITY UNIQUE);
+		SELECT setval(pg_get_serial_sequence('outbox', 'position'), 1)`)
+	if err := r.source.Finish(t.Context(), r.h); err == nil {
+		t.Fatal("the mode was switched")
+	}
+	wantMode(t, db, polling.Polls)
+}
