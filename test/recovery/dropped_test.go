@@ -77,6 +77,8 @@ func TestTableDroppedRightAfterRecoveryCausesNoDuplicate(t *testing.T) {
 			if report.Repeats() > 0 {
 				t.Errorf("events were sent again: %v", report)
 			}
+			// Once the stream has passed the switch, the row gives up the OID, which a restored server could reuse.
+			r.Await(`SELECT count(*) = 1 FROM outbox_relay WHERE state ->> 'table' = 'billing.outbox' AND state #>> '{origin,table}' <> outbox::oid::text`)
 		})
 	}
 }

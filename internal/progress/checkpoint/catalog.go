@@ -81,7 +81,8 @@ func (s *Session) join(ctx context.Context) error {
 			t.state.Publications, t.dirty = s.publications[oid], true
 		}
 	}
-	if len(s.tables) == len(s.ready) && !left {
+	tidyNow := s.tidyLater && s.Past(s.ledger.confirmed())
+	if len(s.tables) == len(s.ready) && !left && !tidyNow {
 		return nil
 	}
 	if _, err := s.own(ctx, false); err != nil {

@@ -84,7 +84,8 @@ func (s *Session) claimAgain(ctx context.Context) error {
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 	claim := progress.Claim{All: all, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
 	// If this stream ends early, the next one must find the same rows for its filter.
-	inUse := slices.AppendSeq(s.filter.tablesAfter(s.ledger.confirmed()), maps.Keys(s.tables))
+	filtered := s.filter.tablesAfter(s.ledger.confirmed())
+	inUse := slices.AppendSeq(filtered, maps.Keys(s.tables))
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
 		if err := s.cfg.store().Tidy(ctx, s.link.conn, inUse); err != nil {
 			return err
@@ -92,5 +93,8 @@ func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 		rows, err = s.cfg.store().Claim(ctx, s.link.conn, claim)
 		return err
 	})
+	if err == nil {
+		s.tidyLater = len(filtered) > 0
+	}
 	return rows, err
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// filter recognizes the streamed rows that polling has delivered. It belongs to the stream's goroutine.
+// filter recognizes the streamed rows that polling has delivered. It belongs to the stream's goroutine,
+// except that any other may read rows and until, which do not change once the Session is open.
 type filter struct {
 	column string
 	rows   map[uint32]*progress.Row // as the session found them
