@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
@@ -42,6 +45,15 @@ func (s *stream) checkpoint(ctx context.Context) error {
 // reasonUndecodable is that of a stream that has reached rows from a time without its publication.
 const reasonUndecodable = "publication_missing"
 
+// undecodable reports whether every stream of the slot would end with the same error.
+func undecodable(streamErr error) bool {
+	// A slot can overlook a table that is created at the same time as itself. PostgreSQL does not translate
+	// this message, which continues with "filenode" or, since version 16, with "filenumber".
+	pg, fromServer := errors.AsType[*pgconn.PgError](streamErr)
+	unknownTable := fromServer && strings.HasPrefix(pg.Message, "could not map file")
+	return unknownTable || replication.Reason(streamErr) == reasonUndecodable
+}
+
 // recoverIfUndecodable starts a recovery if no stream can get past an error. Where a recovery is
 // impossible it returns that error, so the earlier events are still delivered.
 func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) error {
@@ -52,7 +64,7 @@ func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) erro
 		}
 		return err
 	}
-	if s.progress == nil || replication.Reason(streamErr) != reasonUndecodable {
+	if s.progress == nil || !undecodable(streamErr) {
 		return streamErr
 	}
 	err := s.progress.RecoverUndecodable(ctx, s.confirmed())
