@@ -79,6 +79,6 @@ func (f *filter) polled(table uint32, position int64, commit pglogrepl.LSN) bool
 	if row == nil || commit >= row.FilterUntil || position < 1 { // later, positions may have been reused
 		return false
 	}
-	// The cursor no longer covers a row that was pruned.
-	return row.Covers(position) || commit < row.State.Swept && position <= row.Done
+	// The cursor no longer covers a row that was pruned. But whoever drops a table may also have emptied it before polling had read it.
+	return row.Covers(position) || !row.Dropped && commit < row.State.Swept && position <= row.Done
 }

@@ -49,3 +49,23 @@ func TestFilterUsesRowOfDroppedTableOnlyIfSwitchOnThisServerCheckedIt(t *testing
 		})
 	}
 }
+
+// The slot has the only copy of an event that was deleted before polling could read it.
+func TestFilterSendsEventOfDroppedTableAtPositionThatPollingSkipped(t *testing.T) {
+	const (
+		system, table, deleted = "7001", 16400, 3
+		commit, switched       = pglogrepl.LSN(90), pglogrepl.LSN(100)
+	)
+	row := progress.Row{OID: table, Dropped: true, FilterUntil: switched}
+	row.State.Origin, row.State.Swept = cursor.Origin{System: system, Table: table}, switched
+	row.Done, row.Skipped = 5, cursor.Ranges{{Lo: deleted, Hi: deleted}}
+	var f filter
+	f.load([]progress.Row{row}, system)
+
+	if f.polled(table, deleted, commit) {
+		t.Error("the event at the skipped position counts as polled")
+	}
+	if !f.polled(table, deleted+1, commit) {
+		t.Error("an event that polling has read is sent again")
+	}
+}
