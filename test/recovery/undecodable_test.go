@@ -1,12 +1,15 @@
 package recovery_test
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // overlookTableWhileSlotIsCreated provokes a defect of PostgreSQL. A slot's creation waits twice for open transactions, and
@@ -38,16 +41,59 @@ func (r *rig) overlookTableWhileSlotIsCreated(create func()) {
 	r.must(err)
 }
 
-func TestSlotThatOverlooksTableIsRecovered(t *testing.T) {
+// stopAtUndecodableSlot requires the relay to stay at the place that PostgreSQL cannot decode, because the slot may have the only copy of
+// a later event. It then stops the relay, and returns the text of its error.
+func (r *rig) stopAtUndecodableSlot() (advice string) {
+	r.t.Helper()
+	failure := r.awaitLog(0, "could not map file")
+	behind := deployment.Query[string](r.Deployment, `SELECT pg_current_wal_lsn()::text`)
+	r.AwaitWrites()
+	r.awaitLog(r.relay.Mark(), `"message":"streaming"`) // the next attempt
+	r.stopRelay()
+	if !deployment.Query[bool](r.Deployment, `SELECT confirmed_flush_lsn < $1::text::pg_lsn FROM pg_replication_slots`, behind) {
+		r.t.Fatal("the slot was moved past the error")
+	}
+	advice, _ = procs.LineField(failure.Text, "error")
+	return advice
+}
+
+// runStatementsIn executes the statements that an error message advises.
+func (r *rig) runStatementsIn(advice string) {
+	r.t.Helper()
+	statements := regexp.MustCompile(`\t(SELECT|UPDATE) .*`).FindAllString(advice, -1)
+	if len(statements) == 0 {
+		r.t.Fatalf("the error advises no statement: %s", advice)
+	}
+	r.Exec(strings.Join(statements, "\n"))
+}
+
+func TestAdviceForSlotThatOverlooksTableWithRecovery(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
 		t.Helper()
 		r := start(t, deployment.Config{Server: server, FakeKafka: true})
 		r.overlookTableWhileSlotIsCreated(r.DropSlot)
 
+		r.runStatementsIn(r.stopAtUndecodableSlot())
+		r.restart()
 		r.AwaitWrites()
 		r.awaitCheckpoint()
 		r.relay.AwaitReady(t)
 		r.RequireDelivered()
 		r.requireNewestLast()
+	})
+}
+
+func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
+	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
+		t.Helper()
+		r := setUp(t, deployment.Config{Server: server, FakeKafka: true, Options: []string{"slot.recover=false"}})
+		r.overlookTableWhileSlotIsCreated(func() { r.relay = r.Relay("-slot.create") })
+		r.StartWriting()
+
+		advice := r.stopAtUndecodableSlot()
+		r.runStatementsIn(advice)
+		r.relay = r.Relay(strings.Fields(regexp.MustCompile(`\t-snapshot.*`).FindString(advice))...).Listening(t)
+		r.relay.AwaitReady(t)
+		r.requireComplete()
 	})
 }

@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
@@ -45,15 +42,8 @@ func (s *stream) checkpoint(ctx context.Context) error {
 // reasonUndecodable is that of a stream that has reached rows from a time without its publication.
 const reasonUndecodable = "publication_missing"
 
-// overlooksTable reports that the slot cannot decode the rows of a table that was created at the same time as itself.
-// PostgreSQL does not translate this message, which continues with "filenode" or, since version 16, with "filenumber".
-func overlooksTable(streamErr error) bool {
-	pg, fromServer := errors.AsType[*pgconn.PgError](streamErr)
-	return fromServer && strings.HasPrefix(pg.Message, "could not map file")
-}
-
 // recoverIfUndecodable starts a recovery if no stream can get past an error. Where a recovery is
-// impossible it returns that error, whose class decides whether the relay exits or tries again.
+// impossible it returns that error, so the earlier events are still delivered.
 func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) error {
 	if errors.Is(streamErr, checkpoint.ErrOlderRows) {
 		err := cmp.Or(s.progress.RecoverOlderRows(ctx, s.confirmed()), streamErr)
@@ -62,14 +52,10 @@ func (s *stream) recoverIfUndecodable(ctx context.Context, streamErr error) erro
 		}
 		return err
 	}
-	overlooked := overlooksTable(streamErr)
-	if s.progress == nil || !overlooked && replication.Reason(streamErr) != reasonUndecodable {
+	if s.progress == nil || replication.Reason(streamErr) != reasonUndecodable {
 		return streamErr
 	}
 	err := s.progress.RecoverUndecodable(ctx, s.confirmed())
-	if overlooked && err != nil { // only one of the two errors is returned
-		s.report.log.Warn().Err(streamErr).AnErr("recovery", err).Msg("PostgreSQL cannot decode the replication slot")
-	}
 	if err == nil || replication.ClassOf(err) == replication.Human {
 		return streamErr
 	}
