@@ -30,10 +30,11 @@ type filter struct {
 
 // load also takes the rows of dropped tables, whose events the slot may still have. Such a row has a FilterUntil only if
 // the table outlived the switch, which checked its numbering. After a dump and restore, its OID may mean another table.
+// A position that its cursor has forgotten may be that of a deleted event, of which the slot has the only copy.
 func (f *filter) load(rows []progress.Row, systemID string) {
 	f.rows = make(map[uint32]*progress.Row, len(rows))
 	for _, row := range rows {
-		if !row.Dropped || row.State.Origin == (cursor.Origin{System: systemID, Table: row.OID}) {
+		if !row.Dropped || row.State.Origin == (cursor.Origin{System: systemID, Table: row.OID}) && !row.MayHaveForgotten() {
 			f.rows[row.OID], f.until = &row, max(f.until, row.FilterUntil)
 		}
 	}

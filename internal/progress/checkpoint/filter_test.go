@@ -69,3 +69,24 @@ func TestFilterSendsEventOfDroppedTableAtPositionThatPollingSkipped(t *testing.T
 		t.Error("an event that polling has read is sent again")
 	}
 }
+
+func TestFilterSendsEventOfDroppedTableAtSkippedPositionThatWasForgotten(t *testing.T) {
+	const (
+		system, table    = "7001", 16400
+		commit, switched = pglogrepl.LSN(90), pglogrepl.LSN(100)
+	)
+	for _, numbered := range []cursor.Table{{Generated: true}, {}} {
+		row := progress.Row{OID: table, Dropped: true, FilterUntil: switched}
+		row.State.Origin = cursor.Origin{System: system, Table: table}
+		for i := range numbered.SkippedLimit() + 1 { // every odd position was deleted
+			row.AddRow(int64(2*i + 2))
+		}
+		row.CloseGaps(row.Done, numbered.SkippedLimit())
+		var f filter
+		f.load([]progress.Row{row}, system)
+
+		if f.polled(table, 3, commit) {
+			t.Errorf("a deleted event counts as polled if the cursor keeps %d ranges", numbered.SkippedLimit())
+		}
+	}
+}

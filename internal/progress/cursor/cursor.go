@@ -99,6 +99,9 @@ func (c *Cursor) CloseGaps(last int64, limit int) {
 	}
 }
 
+// MayHaveForgotten reports whether CloseGaps may have forgotten skipped positions, whichever limit applies to the table.
+func (c *Cursor) MayHaveForgotten() bool { return len(c.Skipped) >= lowestSkippedLimit }
+
 // Vacate records that the table has no row from position 1 to last, as after pruning. That
 // merges the skipped ranges there into one, and makes any row that appears there a new one.
 func (c *Cursor) Vacate(last int64) {

@@ -112,10 +112,13 @@ func (t *Table) UnnumberedSQL() string {
 		"$name", replication.Literal(t.Position))
 }
 
+// lowestSkippedLimit is the SkippedLimit of a table whose positions the application cannot choose.
+const lowestSkippedLimit = 256
+
 // SkippedLimit returns how many ranges of Cursor.Skipped to keep.
 func (t *Table) SkippedLimit() int {
 	if t.Generated {
-		return 256
+		return lowestSkippedLimit
 	}
 	return 100_000
 }
