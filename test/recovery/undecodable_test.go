@@ -58,8 +58,15 @@ func (r *rig) stopAtUndecodableSlot() (advice string) {
 }
 
 // runStatementsIn executes the statements that an error message advises.
-func (r *rig) runStatementsIn(advice string) {
+func (r *rig) runStatementsIn(advice string, server pgserver.Config) {
 	r.t.Helper()
+	want := "pg_drop_replication_slot"
+	if server.Major == oldestMajor { // only this version announces a transaction before it has decoded one of its events
+		want = "pg_replication_slot_advance"
+	}
+	if !strings.Contains(advice, want) {
+		r.t.Fatalf("the error does not advise %s: %s", want, advice)
+	}
 	statements := regexp.MustCompile(`\t(SELECT|UPDATE) .*`).FindAllString(advice, -1)
 	if len(statements) == 0 {
 		r.t.Fatalf("the error advises no statement: %s", advice)
@@ -73,7 +80,7 @@ func TestAdviceForSlotThatOverlooksTableWithRecovery(t *testing.T) {
 		r := start(t, deployment.Config{Server: server, FakeKafka: true})
 		r.overlookTableWhileSlotIsCreated(r.DropSlot)
 
-		r.runStatementsIn(r.stopAtUndecodableSlot())
+		r.runStatementsIn(r.stopAtUndecodableSlot(), server)
 		r.restart()
 		r.AwaitWrites()
 		r.awaitCheckpoint()
@@ -91,7 +98,7 @@ func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
 		r.StartWriting()
 
 		advice := r.stopAtUndecodableSlot()
-		r.runStatementsIn(advice)
+		r.runStatementsIn(advice, server)
 		r.relay = r.Relay(strings.Fields(regexp.MustCompile(`\t-snapshot.*`).FindString(advice))...).Listening(t)
 		r.relay.AwaitReady(t)
 		r.requireComplete()
