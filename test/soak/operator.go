@@ -90,7 +90,7 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 			advice = r.lastAdvice()
 		}
 		if r.plan.mayHalt() && !ready && len(advice) == 0 {
-			advice = r.undecodableSlotAdvice()
+			advice = r.undecodableSlotAdvice(ctx)
 		}
 		if r.plan.mayHalt() && ready && state != nil && len(advice) == 0 {
 			advice = r.switchAdvice(ctx)
@@ -169,24 +169,6 @@ func (r *round) lastAdvice() []string {
 		if sql := finalAdvice.FindStringSubmatch(text); sql != nil {
 			r.note("exit: %s", text)
 			return []string{sql[1] + sql[2]}
-		}
-	}
-	return nil
-}
-
-// undecodableSlotAdvice returns the statement that a relay has logged because PostgreSQL overlooked a table that was created at the same
-// time as the slot, unless the operator has run it already. Such a relay keeps trying, and does not exit.
-func (r *round) undecodableSlotAdvice() []string {
-	for _, one := range r.relays() {
-		for line := range strings.Lines(one.current().Stderr()) {
-			if !strings.Contains(line, "could not map file") {
-				continue
-			}
-			text, _ := procs.LineField(line, "error")
-			if sql := finalAdvice.FindStringSubmatch(text); sql != nil && !slices.Contains(r.followed, sql[2]) {
-				r.note("log: %s", text)
-				return []string{sql[2]}
-			}
 		}
 	}
 	return nil
