@@ -36,7 +36,7 @@ func (r *round) slotOverlooksTable(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close(ctx)
+	defer conn.Close(ctx) //nolint:errcheck // the server drops the copy in any case
 	_, err = conn.Exec(ctx, `SELECT count(*) FROM pg_copy_logical_replication_slot($1, $2, true) copied,
 		pg_logical_slot_peek_binary_changes(copied.slot_name, NULL, NULL, 'proto_version', '1', 'publication_names', 'outbox_relay')`,
 		r.name, r.name+"_probe")
