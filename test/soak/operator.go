@@ -89,9 +89,6 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 		if exited && len(advice) == 0 {
 			advice = r.lastAdvice()
 		}
-		if r.plan.mayHalt() && !ready && len(advice) == 0 {
-			advice = r.undecodableSlotAdvice(ctx)
-		}
 		if r.plan.mayHalt() && ready && state != nil && len(advice) == 0 {
 			advice = r.switchAdvice(ctx)
 		}
