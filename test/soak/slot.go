@@ -47,13 +47,32 @@ func recreateSlot(ctx context.Context, r *round, _ fault) error {
 		if _, err := conn.Exec(ctx, `SET statement_timeout = '2s'`); err != nil {
 			return err
 		}
+		var files []uint32
+		if err := conn.QueryRow(ctx, `SELECT array_agg(relfilenode) FROM pg_class`).Scan(&files); err != nil {
+			return err
+		}
 		_, err := conn.Exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, r.name)
 		const queryCanceled = "57014"
 		if failure, ok := errors.AsType[*pgconn.PgError](err); ok && failure.Code == queryCanceled {
 			return nil
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return r.dropSlotIfTableIsNew(ctx, conn, files)
 	})
+}
+
+// dropSlotIfTableIsNew drops the new slot if another action has created a table meanwhile. PostgreSQL may never be able to decode
+// that table's rows from this slot. That is a different fault, which always needs an operator; test/recovery provokes it.
+func (r *round) dropSlotIfTableIsNew(ctx context.Context, conn *pgx.Conn, filesBefore []uint32) error {
+	var created bool
+	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_class WHERE relfilenode <> ALL ($1::oid[]))`, filesBefore).Scan(&created)
+	if err != nil || !created {
+		return err
+	}
+	r.note("a table was created at the same time as the slot, which is dropped again")
+	return r.exec(ctx, dropSlotSQL, r.name)
 }
 
 // invalidateSlot lets a checkpoint remove the WAL that the slot needs.
