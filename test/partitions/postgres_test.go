@@ -28,6 +28,9 @@ func TestLeaderLosesPostgres(t *testing.T) {
 func TestStandbyLosesPostgres(t *testing.T) {
 	forEach(t, bothModes, func(tr *trial) {
 		leader, standby := tr.startLeader(), tr.startStandby()
+		// A backend gets its network timeouts from the relay's first statements, so the cut must not hit a connection that is just opening.
+		tr.eventually("the standby has opened its connection for signals", tr.holds(`SELECT EXISTS (SELECT FROM pg_stat_activity
+			WHERE client_addr = '`+string(standby.host.addr)+`' AND query LIKE 'SELECT NOT %pg_try_advisory_xact_lock%')`))
 		mark := standby.Mark()
 		tr.cut(standby.host, both, postgres)
 		awaitLeader := tr.throughout(0, longFault, responds(leader, "/readyz", http.StatusOK))
