@@ -93,6 +93,8 @@ func TestRecreatedTopicIsAWarning(t *testing.T) {
 			src.give(message("a", "k", 1))
 			r.troubled(t, "does not exist")
 			c.create(t, "a", 1)
+			// The retried record can be acknowledged before the metadata lookup that notices the new topic.
+			eventually(t, "the warning", func() bool { return strings.Contains(r.log.String(), warning) })
 			run.finish(src)
 		} else {
 			run.finish(src)
