@@ -57,7 +57,7 @@ var brokenDatabases = []broken{
 	{name: "an aggregate type of fixed width", sql: "ALTER TABLE outbox ALTER aggregatetype TYPE char(20)", check: "postgresql.table", level: check.Warning, message: "has a fixed width", repair: "-route.topic.regex"},
 	{name: "blanks of a fixed width that are cut off", sql: "ALTER TABLE outbox ALTER aggregatetype TYPE char(20)",
 		options: func(r *rig) { r.router.RouteTopicRegex = `(?<routedByValue>\S+)\s*` }, check: "postgresql.table", level: check.OK},
-	{name: "role without REPLICATION", sql: "ALTER ROLE ROLE NOREPLICATION", check: "postgresql.replication", level: check.Error, code: 2, message: "replication", mends: true},
+	{name: "role without REPLICATION", sql: "ALTER ROLE ROLE NOREPLICATION", check: "postgresql.replication", level: check.Error, code: 2, message: "SQLSTATE 42501", repair: `" REPLICATION`, mends: true},
 	{name: "superuser", sql: "ALTER ROLE ROLE SUPERUSER", check: "postgresql.role", level: check.Warning, message: "is a superuser"},
 	{name: "slot missing, by a role without SELECT", options: func(r *rig) { r.config.Replication.CreateSlot = false },
 		check: "postgresql.slot", level: check.Error, code: 3, message: "no permission to read", repair: "GRANT SELECT"},
