@@ -69,7 +69,7 @@ func TestReadme(t *testing.T) {
 	}
 	g.arrived(t, 1)
 	record := firstRecord(t, g.brokers, topic)
-	if record["key"] != "42" || record["value"] != `{"cents": 1250}` || record["header `id`"] == "" {
+	if record["key"] != "42" || record["value"] != `{"cents": 1250}` || record["header `id`"] == "" || record["header `eventType`"] != "OrderPaid" {
 		t.Errorf("the record is %q", record)
 	}
 	g.stop(t)
