@@ -27,7 +27,9 @@ func (s *shop) report(ctx context.Context) error {
 	var latencies []time.Duration
 	for _, e := range s.received {
 		received = append(received, e.row)
-		latencies = append(latencies, e.latency)
+		if e.Key != firstOrder {
+			latencies = append(latencies, e.latency)
+		}
 	}
 	if err := compare(written, received); err != nil {
 		return err
@@ -44,7 +46,7 @@ func (s *shop) report(ctx context.Context) error {
 	fmt.Fprintf(s.out, "\n%d events of %d orders arrived, each once, unchanged and in order per key; every invoice matches its order\n", len(received), s.orders)
 	if n := len(latencies); n > 0 {
 		slices.Sort(latencies)
-		fmt.Fprintf(s.out, "latency from commit to consumer, including topic creation: p50 %s, p99 %s, max %s\n",
+		fmt.Fprintf(s.out, "latency from commit to consumer, after the first order created the topic: p50 %s, p99 %s, max %s\n",
 			milliseconds(latencies[n/2]), milliseconds(latencies[n*99/100]), milliseconds(latencies[n-1]))
 	}
 	return nil

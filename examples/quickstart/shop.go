@@ -21,6 +21,7 @@ const (
 	drainTimeout = 30 * time.Second       // for the next event in flight to arrive; it takes milliseconds
 	onceOrders   = 200                    // orders that -once writes
 	onceItems    = 3                      // items added to each of them, for 1,000 events in all
+	firstOrder   = "1"                    // its events wait for the creation of the topic
 )
 
 // shop sells an order a second. One goroutine owns it; billing has another one.
@@ -82,6 +83,9 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 	for stopping := ctx.Done(); stopping != nil || s.pending() > 0; {
 		select {
 		case <-tick.C:
+			if s.once && s.awaitsTopic() {
+				continue // later orders would wait for the topic too, which would distort their latency
+			}
 			// A transaction that has begun is finished: cut off in its commit, it would leave open what must arrive.
 			err = s.sell(context.WithoutCancel(ctx))
 			if s.once && s.orders == onceOrders {
@@ -114,6 +118,11 @@ func (s *shop) trade(ctx context.Context, db *sql.DB, brokers []string, relayEnd
 
 // pending counts the events that the slower of the two consumers has not received.
 func (s *shop) pending() int { return s.written - min(s.billed, len(s.received)) }
+
+// awaitsTopic reports whether the consumers may still be looking for the topic that the first order creates.
+func (s *shop) awaitsTopic() bool {
+	return s.orders == 1 && s.pending() > 0 && time.Since(s.committed[firstOrder]) < drainTimeout
+}
 
 // sell takes an order through its life in one transaction.
 func (s *shop) sell(ctx context.Context) error {
