@@ -14,6 +14,10 @@ import (
 // typeHeader is the header that carries the outbox's type column.
 const typeHeader = "eventType"
 
+// eventBuffer holds all events of -once. If the watcher had to wait for the busy shop, it would fetch the next records late,
+// and that wait would count as the relay's latency.
+const eventBuffer = onceOrders * (onceItems + 2)
+
 // event is a record as a consumer sees it.
 type event struct {
 	row
@@ -37,7 +41,7 @@ func watch(brokers []string, extra []kgo.Opt) (*watcher, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var reading sync.WaitGroup
-	w := &watcher{events: make(chan event), failed: make(chan error, 1), close: func() {
+	w := &watcher{events: make(chan event, eventBuffer), failed: make(chan error, 1), close: func() {
 		cancel()
 		reading.Wait()
 		client.Close()
