@@ -13,18 +13,21 @@ import (
 // answers lists what a reader looks for on each page that a message, alert or deployment file names.
 // Released files cannot be changed any more, so each of these pages must keep its topic.
 var answers = map[string][]string{
-	"deploy/README.md":      {"short-lived password", "replication slot"},
-	"docs/compatibility.md": {"Debezium"},
-	"docs/configuration.md": {"## outbox-relay", "## outbox-pruner"},
-	"docs/go.md":            {"## Embedding"},
-	"docs/incidents.md":     {"## An event cannot be sent", "### Skipping an event", "## Dead letters"},
-	"docs/kafka.md":         {"kafka-cluster:Connect"},
-	"docs/limits.md":        {"-max.row.size", "## Memory and queues"},
-	"docs/metrics.md":       {"outbox_relay_ready", "outbox_pruner_rows_deleted_total"},
-	"docs/postgresql.md":    {"design/sessions.md"},
-	"docs/runbook.md":       {"### OutboxRelaySlotLost", "recovery.md#manual-recovery"},
-	"docs/sharding.md":      {"## Migrating to one slot", "## Changing the shard count"},
-	"docs/upgrading.md":     {"sharding.md#migrating-to-one-slot"},
+	"deploy/README.md":                {"short-lived password", "replication slot"},
+	"docs/avro.md":                    {"## Protobuf with a schema registry"},
+	"docs/compatibility.md":           {"Debezium"},
+	"docs/configuration.md":           {"## outbox-relay", "## outbox-pruner"},
+	"docs/go.md":                      {"## Embedding"},
+	"docs/incidents.md":               {"## An event cannot be sent", "### Skipping an event", "## Dead letters"},
+	"docs/kafka.md":                   {"kafka-cluster:Connect"},
+	"docs/limits.md":                  {"-max.row.size", "## Memory and queues"},
+	"docs/metrics.md":                 {"outbox_relay_ready", "outbox_pruner_rows_deleted_total"},
+	"docs/migrating-from-debezium.md": {"## A connector that uses decoderbufs"},
+	"docs/postgresql.md":              {"design/sessions.md"},
+	"docs/recipes.md":                 {"## Adding an aggregate type", "## Partitioning an existing outbox"},
+	"docs/runbook.md":                 {"### OutboxRelaySlotLost", "recovery.md#manual-recovery"},
+	"docs/sharding.md":                {"## Migrating to one slot", "## Changing the shard count"},
+	"docs/upgrading.md":               {"sharding.md#migrating-to-one-slot"},
 }
 
 // exporterToolkitPage is a page of another project.
