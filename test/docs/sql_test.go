@@ -15,11 +15,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
-// around is what the documents' SQL takes for granted beside the tables of the pattern: the roles of others.
+// around is what the documents' SQL takes for granted beside the tables of the pattern: roles, and what the setup creates.
 const around = `
 	CREATE ROLE shop_owner; CREATE ROLE outbox_pruner; CREATE ROLE debezium LOGIN REPLICATION;
 	CREATE ROLE rds_replication; CREATE ROLE outbox_relay;
 	CREATE PUBLICATION outbox_relay FOR TABLE outbox;
+	CREATE TABLE outbox_relay (name text);
 `
 
 // makes are what a block may make itself, and what goes away before.
