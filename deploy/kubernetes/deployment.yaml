@@ -19,9 +19,6 @@ spec:
   template:
     metadata:
       labels: *labels
-      annotations:
-        # Otherwise the emptyDir would keep the cluster autoscaler from removing the node.
-        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: verify-tmp
     spec:
       # Longer than shutdown.timeout: a graceful shutdown causes no duplicates.
       terminationGracePeriodSeconds: 30
@@ -77,9 +74,6 @@ spec:
             - name: secrets
               mountPath: /run/secrets/outbox-relay
               readOnly: true
-            # A large -verify writes a temporary file.
-            - name: verify-tmp
-              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -88,5 +82,3 @@ spec:
           secret:
             secretName: outbox-relay
             defaultMode: 0440
-        - name: verify-tmp
-          emptyDir: {}

@@ -253,53 +253,21 @@ topologySpreadConstraints: [{topologyKey: zone}]
 		}
 		return byName
 	}
-	for name, test := range map[string]struct {
-		volumes    string
-		addedLines []string // in the Deployment
-	}{
-		"the chart adds a temporary directory": {
-			volumes: `
+	for name, volumes := range map[string]string{
+		"without a temporary directory": `
 extraVolumes: [{name: ca, configMap: {name: ca}}]
 extraVolumeMounts: [{name: ca, mountPath: /etc/ca}]`,
-			addedLines: []string{
-				"        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: outbox-relay-verify-tmp",
-				"            - { name: outbox-relay-verify-tmp, mountPath: /tmp }",
-				"        - { name: outbox-relay-verify-tmp, emptyDir: {} }",
-			},
-		},
-		"the values have their own": {
-			volumes: `
+		"with a temporary directory": `
 extraVolumes: [{name: ca, configMap: {name: ca}}, {name: tmp, emptyDir: {}}]
 extraVolumeMounts: [{name: ca, mountPath: /etc/ca}, {name: tmp, mountPath: /tmp}]`,
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			current := objects(t, currentSource, test.volumes)
-			for key, document := range current {
-				if strings.HasPrefix(key, "Deployment ") {
-					current[key] = withoutLines(t, document, test.addedLines)
-				}
-			}
-			if diff := gocmp.Diff(objects(t, release.Source(t, release.Fifth), test.volumes), current); diff != "" {
+			if diff := gocmp.Diff(objects(t, release.Source(t, release.Fifth), volumes), objects(t, currentSource, volumes)); diff != "" {
 				t.Errorf("(-release +current):\n%s", diff)
 			}
 		})
 	}
-}
-
-// withoutLines removes one occurrence of each line, and fails if there is none.
-func withoutLines(t *testing.T, document string, removed []string) string {
-	t.Helper()
-	lines := strings.Split(document, "\n")
-	for _, line := range removed {
-		i := slices.Index(lines, line)
-		if i < 0 {
-			t.Fatalf("no line %q in:\n%s", line, document)
-		}
-		lines = slices.Delete(lines, i, i+1)
-	}
-	return strings.Join(lines, "\n")
 }
 
 // helm upgrade --reuse-values, like a copy of values.yaml, passes all the defaults of the old chart.

@@ -68,11 +68,7 @@ func TestLoginWithoutPassword(t *testing.T) {
 	m := renderValues(t, `{relaySecret: "", setup: {enabled: true}, pruner: {enabled: true, secret: "", options: {database.user: p}}}`)
 	for _, pod := range m.pods() {
 		config := m.file(t, pod, configPath)
-		want := 1 // the configuration
-		if pod.Spec.Containers[0].Name == "outbox-relay" {
-			want++ // /tmp
-		}
-		if len(pod.Spec.Volumes) != want || len(pod.Spec.Containers[0].VolumeMounts) != want || strings.Contains(config, "/run/secrets") {
+		if len(pod.Spec.Volumes) != 1 || len(pod.Spec.Containers[0].VolumeMounts) != 1 || strings.Contains(config, "/run/secrets") {
 			t.Errorf("%s has the volumes %v and the options\n%s", pod.Spec.Containers[0].Name, pod.Spec.Volumes, config)
 		}
 	}
@@ -144,38 +140,25 @@ func TestNamesFitAnyRelease(t *testing.T) {
 	}
 }
 
-const evictableVolumes = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
-
-func TestRelayHasATemporaryDirectory(t *testing.T) {
+// kubectl drain refuses to evict a pod that has an emptyDir.
+func TestNoVolumeBlocksANodeDrain(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct {
-		manifests *manifests
-		evictable string // besides the temporary directory
-	}{
-		"manifests":      {manifests: decode(t, kustomizedAt(t, root+"/deploy/kubernetes"))},
-		"chart":          {manifests: renderValues(t, "{}")},
-		"null values":    {manifests: renderValues(t, "{extraVolumeMounts: null, podAnnotations: null}")},
-		"own annotation": {manifests: renderValues(t, "podAnnotations: {"+evictableVolumes+": cache}"), evictable: "cache,"},
+	for name, m := range map[string]*manifests{
+		"manifests": decode(t, kustomizedAt(t, root+"/deploy/kubernetes")),
+		"chart":     renderValues(t, "{}"),
 	} {
-		pod := test.manifests.deployment.Spec.Template
-		volume := mounted(t, pod.Spec, "/tmp/file")
-		if volume.EmptyDir == nil || pod.Annotations[evictableVolumes] != test.evictable+volume.Name {
-			t.Errorf("%s: /tmp is %v, and the evictable volumes are %q", name, volume, pod.Annotations[evictableVolumes])
+		for _, volume := range m.deployment.Spec.Template.Spec.Volumes {
+			if volume.EmptyDir != nil {
+				t.Errorf("%s: volume %s is an emptyDir", name, volume.Name)
+			}
 		}
 	}
 }
 
-func TestValuesKeepTheirOwnTemporaryDirectory(t *testing.T) {
+func TestValuesCanMountATemporaryDirectory(t *testing.T) {
 	t.Parallel()
-	for _, path := range []string{"/tmp", "/tmp/"} {
-		values := "{extraVolumes: [{name: tmp, emptyDir: {}}], extraVolumeMounts: [{name: tmp, mountPath: " + path + "}]}"
-		pod := renderValues(t, values).deployment.Spec.Template.Spec
-		var names []string
-		for _, mount := range pod.Containers[0].VolumeMounts {
-			names = append(names, mount.Name)
-		}
-		if !slices.Equal(names, []string{"config", "secrets", "tmp"}) || len(pod.Volumes) != len(names) {
-			t.Errorf("%s: the mounts are %q, and the volumes %v", path, names, pod.Volumes)
-		}
+	m := renderValues(t, "{extraVolumes: [{name: tmp, emptyDir: {}}], extraVolumeMounts: [{name: tmp, mountPath: /tmp}]}")
+	if volume := mounted(t, m.deployment.Spec.Template.Spec, "/tmp/file"); volume.Name != "tmp" || volume.EmptyDir == nil {
+		t.Errorf("/tmp is %v", volume)
 	}
 }

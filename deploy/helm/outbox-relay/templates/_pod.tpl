@@ -68,18 +68,6 @@ affinity:
 {{- end }}
 {{- end }}
 
-{{- /*
-The name of the relay's volume at /tmp, where a large -verify writes a temporary file. It is empty if the values mount
-their own, because Kubernetes rejects two mounts at one path.
-*/ -}}
-{{- define "outbox-relay.tmpVolume" -}}
-{{- $name := "outbox-relay-verify-tmp" }}
-{{- range get .Values "extraVolumeMounts" | default list }}
-  {{- if eq (clean (printf "/%v" .mountPath)) "/tmp" }}{{ $name = "" }}{{ end }}
-{{- end }}
-{{- $name }}
-{{- end }}
-
 {{- /* The pruner and the setup may need the passwords of both roles. */ -}}
 {{- define "outbox-relay.jobMounts" -}}
 {{- include "outbox-relay.mounts" . }}

@@ -24,13 +24,7 @@ spec:
         {{- if (.Values.web).tlsSecret }}
         outbox-relay/web.yml: | {{- include "outbox-relay.webConfig" . | nindent 10 }}
         {{- end }}
-        {{- $annotations := deepCopy (get .Values "podAnnotations" | default dict) }}
-        {{- with include "outbox-relay.tmpVolume" . }}
-          {{- /* Otherwise the emptyDir would keep the cluster autoscaler from removing the node. */}}
-          {{- $key := "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" }}
-          {{- $_ := set $annotations $key (list (get $annotations $key) . | compact | join ",") }}
-        {{- end }}
-        {{- with $annotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       serviceAccountName: {{ include "outbox-relay.serviceAccount" . }}
@@ -73,9 +67,6 @@ spec:
             {{- if (.Values.web).tlsSecret }}
             - { name: tls, mountPath: /run/secrets/outbox-relay-tls, readOnly: true }
             {{- end }}
-            {{- with include "outbox-relay.tmpVolume" . }}
-            - { name: {{ . }}, mountPath: /tmp }
-            {{- end }}
       volumes:
         - name: config
           downwardAPI:
@@ -90,9 +81,6 @@ spec:
           secret:
             secretName: {{ . }}
             defaultMode: 0440
-        {{- end }}
-        {{- with include "outbox-relay.tmpVolume" . }}
-        - { name: {{ . }}, emptyDir: {} }
         {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
