@@ -19,6 +19,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 )
 
 // deadline bounds every wait of a test; nothing comes near it when it passes.
@@ -50,6 +51,7 @@ func newCluster(t testing.TB, opts ...kfake.Opt) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
+	kafkatest.RequireAllAcks(t, c.Cluster)
 	return c
 }
 

@@ -22,5 +22,6 @@ func NewFake(t testing.TB, partitions int32, topics []string, options ...kfake.O
 		t.Fatalf("start the in-process Kafka cluster: %v", err)
 	}
 	t.Cleanup(cluster.Close)
+	RequireAllAcks(t, cluster)
 	return strings.Join(cluster.ListenAddrs(), ","), cluster
 }
