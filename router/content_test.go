@@ -74,11 +74,10 @@ func (v variant) options(f format) router.Options {
 
 func (v variant) route(t *testing.T, f format, payload string) (*router.Record, error) {
 	t.Helper()
-	r, err := router.New(v.options(f))
+	r, err := router.NewWithRules(v.options(f), recordrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed})
 	if err != nil {
 		t.Fatal(err)
 	}
-	*recordrules.Of(r) = recordrules.Rules{Debezium38: v.has(asDebezium38), Embed: f.embed}
 	rec := new(router.Record)
 	if v.has(asMessage) {
 		content := `{"id": "1", "aggregatetype": "Order", "aggregateid": "1", "type": "Placed", "payload": ` + payload + `}`

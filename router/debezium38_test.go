@@ -23,11 +23,10 @@ func TestColumnTypesThatChangedInDebezium38(t *testing.T) {
 	} {
 		o := router.DefaultOptions()
 		o.ValueConverter, o.AdditionalPlacement = jsonPlain, "bit:envelope,varbit:envelope,enums:envelope"
-		r, err := router.New(o)
+		r, err := router.NewWithRules(o, recordrules.Rules{Debezium38: debezium38})
 		if err != nil {
 			t.Fatal(err)
 		}
-		recordrules.Of(r).Debezium38 = debezium38
 		p, err := r.Bind(table)
 		if err != nil {
 			t.Fatal(err)

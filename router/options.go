@@ -100,20 +100,20 @@ func (o *Options) Columns() schema.Columns {
 // Validate reports every mistake in the options at once, each with the option's
 // name, also those that Debezium finds only at the first record.
 func (o *Options) Validate() error {
-	_, err := compile(*o, &recordrules.Rules{})
+	_, err := compile(*o, recordrules.Rules{})
 	return err
 }
 
 // Enveloped reports whether a column is placed in an envelope, which the values then are.
 func (o *Options) Enveloped() bool {
-	s, err := compile(*o, &recordrules.Rules{})
+	s, err := compile(*o, recordrules.Rules{})
 	return err == nil && s.enveloped
 }
 
 // settings are Options made ready for use.
 type settings struct {
 	Options
-	rules         *recordrules.Rules
+	rules         recordrules.Rules
 	additional    []placement
 	ignoreMissing bool
 	enveloped     bool // at least one column is placed in the envelope
@@ -125,7 +125,7 @@ type settings struct {
 }
 
 // compile checks the options and prepares what can be prepared.
-func compile(o Options, rules *recordrules.Rules) (*settings, error) {
+func compile(o Options, rules recordrules.Rules) (*settings, error) {
 	s := &settings{Options: o, rules: rules}
 	s.message = expander{schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}, rules}
 	var errs []error
@@ -182,7 +182,7 @@ func (o *Options) contextHeaders() ([]Header, error) {
 }
 
 // expander prepares JSON expansion, or returns nil if it is off.
-func (o *Options) expander(rules *recordrules.Rules) (*expander, error) {
+func (o *Options) expander(rules recordrules.Rules) (*expander, error) {
 	null, errNull := choose("table.json.payload.null.behavior", o.JSONPayloadNull)
 	empty, errEmpty := choose("table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray)
 	names, errNames := choose("field.name.adjustment.mode", o.FieldNameAdjustment)

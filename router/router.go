@@ -15,8 +15,6 @@ import (
 // Router routes the rows of outbox tables. It and its Plans belong to one
 // goroutine.
 type Router struct {
-	recordRules //nolint:unused // read by recordrules.Of
-
 	settings  *settings
 	interner  schema.Interner
 	envelopes envelopeStore
@@ -27,13 +25,15 @@ type Router struct {
 
 // New checks the options and returns a Router. The error joins every mistake,
 // as Options.Validate does.
-func New(o Options) (*Router, error) {
-	r := new(Router)
-	var err error
-	if r.settings, err = compile(o, recordrules.Of(r)); err != nil {
+func New(o Options) (*Router, error) { return NewWithRules(o, recordrules.Rules{}) }
+
+// NewWithRules is New under the relay's rules. It is meant only for this module.
+func NewWithRules(o Options, rules recordrules.Rules) (*Router, error) {
+	compiled, err := compile(o, rules)
+	if err != nil {
 		return nil, err
 	}
-	return r, nil
+	return &Router{settings: compiled}, nil
 }
 
 // OnUpdate is table.op.invalid.behavior: warn, error or fatal. Inserts are events, deletes and

@@ -179,12 +179,11 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 		return o
 	}
 	opts.KeyConverter, opts.ValueConverter, opts.HeaderConverter = s.keys, s.values, s.head
-	r, err := router.New(opts)
+	r, err := router.NewWithRules(opts, v.rules)
 	if err != nil {
 		o.configErr = err
 		return o
 	}
-	*recordrules.Of(r) = v.rules
 	if v.Op == "u" {
 		o.update = r.OnUpdate()
 		return o

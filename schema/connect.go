@@ -148,8 +148,6 @@ func (s *Schema) Param(key, otherwise string) string {
 // Interner gives equal inferred schemas one address, so that what is derived
 // from a schema can be remembered by it. It is not safe for concurrent use.
 type Interner struct {
-	rulesProvider //nolint:unused // read by recordrules.From
-
 	known map[string]*Schema
 	room  []byte
 

@@ -45,10 +45,11 @@ const (
 // Expand infers a schema from a payload and converts it. If it fails, the text
 // is sent as it is, with its column's schema.
 func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
-	return x.expand(text, recordrules.Rules{})
+	return x.ExpandWithRules(text, recordrules.Rules{})
 }
 
-func (x *Expander) expand(text []byte, rules recordrules.Rules) (*Schema, Value, Unexpanded) {
+// ExpandWithRules is Expand under the relay's rules. It is meant only for this module.
+func (x *Expander) ExpandWithRules(text []byte, rules recordrules.Rules) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}

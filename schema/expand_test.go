@@ -101,7 +101,7 @@ func TestExpansionLimits(t *testing.T) {
 		if why != test.want || why == "" && string(out) != test.payload {
 			t.Errorf("%s: got %d bytes and %q, want %q", name, len(out), why, test.want)
 		}
-		_, _, why = recordrules.From(schema.Interner{}).Expand(&x, []byte(test.payload), recordrules.Rules{Debezium38: true})
+		_, _, why = x.ExpandWithRules([]byte(test.payload), recordrules.Rules{Debezium38: true})
 		if why != test.want {
 			t.Errorf("%s, as Debezium 3.8: got %q, want %q", name, why, test.want)
 		}

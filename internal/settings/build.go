@@ -6,12 +6,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
-	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -48,12 +46,8 @@ func (s *Settings) Complete(log zerolog.Logger, metrics *health.Metrics) (relay.
 // Routing returns the rules that turn rows into records.
 func (s *Settings) Routing() (pipeline.Options, error) {
 	routing := s.Relay.Options
-	var errRouter error
-	routing.Routing = s.RouterOptions()
-	routing.Router, errRouter = router.New(routing.Routing)
-	if errRouter == nil {
-		*recordrules.Of(routing.Router) = s.recordRules()
-	}
+	routing.Rules = s.recordRules()
+	routing, errRouter := routing.WithRouting(s.RouterOptions())
 	after, errTransforms := s.transforms()
 	if after != nil {
 		routing.After = after.Apply

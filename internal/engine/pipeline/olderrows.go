@@ -7,12 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
-	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -113,18 +111,17 @@ func (o *Options) bindWithout(added []string, rel *schema.Relation) (*table, err
 	if len(added) == 0 {
 		return o.bindTable(rel)
 	}
-	older := *o
-	older.Routing.AdditionalMissing = "ignore"
-	for _, column := range []*string{&older.Routing.EventTimestamp, &older.Routing.EventSchemaVersion} {
+	routing := o.Routing
+	routing.AdditionalMissing = "ignore"
+	for _, column := range []*string{&routing.EventTimestamp, &routing.EventSchemaVersion} {
 		if slices.Contains(added, *column) {
 			*column = ""
 		}
 	}
-	var err error
-	if older.Router, err = router.New(older.Routing); err != nil {
+	older, err := o.WithRouting(routing)
+	if err != nil {
 		return nil, err
 	}
-	*recordrules.Of(older.Router) = *recordrules.Of(o.Router)
 	return older.bindTable(rel)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -18,6 +19,7 @@ import (
 type Options struct {
 	Router         *router.Router
 	Routing        router.Options             // from which Router was built
+	Rules          recordrules.Rules          // likewise
 	ExcludeColumns replication.List           // column.exclude.list
 	Unavailable    []byte                     // unavailable.value.placeholder
 	After          func(*router.Record) error // transforms.after; may be nil
@@ -32,6 +34,13 @@ type Errors struct {
 	FailUnexpanded bool // expand.json.failure=fail
 	Skip           Skip
 	Unlisted       UnlistedMode
+}
+
+// WithRouting returns a copy of the options with a new router.
+func (o Options) WithRouting(routing router.Options) (_ Options, err error) {
+	o.Routing = routing
+	o.Router, err = router.NewWithRules(routing, o.Rules)
+	return o, err
 }
 
 // Bind returns the routing plan for a table.
