@@ -1,6 +1,7 @@
 package database_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,6 +17,9 @@ const (
 	regionHeader = "-table.fields.additional.placement=region:header"
 	renameKey    = `ALTER TABLE outbox RENAME aggregateid TO entity`
 	entityKey    = "-table.field.event.key=entity"
+
+	ignoreMissing   = "-table.field.additional.missing=ignore"
+	previousOptions = "Restart with the options from before the column change"
 )
 
 // eventIn inserts by the order of the columns, which a rename does not change.
@@ -118,31 +122,73 @@ func TestUncertainColumnsStopAtTheOldRow(t *testing.T) {
 		r := newRig(t, outboxTable)
 		r.stream(t).Stop(t)
 		execAt(t, r.db.DSN, eventIn("outbox", "r1"), `ALTER TABLE outbox ADD entity text DEFAULT 'new'`, eventIn("outbox", "r2"))
-		r.launch(t, entityKey).MustEnd(t, exitConfig, blame, "it lacks entity", "restart with the options of that time")
+		r.launch(t, entityKey).MustEnd(t, exitConfig, blame, "it lacks entity", previousOptions)
 		r.stream(t)
 		r.requireEvents(t, "r1 k x", "r2 k x")
 	})
 	t.Run("last column renamed, and an earlier one published", func(t *testing.T) {
 		t.Parallel()
-		const advice = "-table.field.additional.missing ignore"
 		server := pgtest.New(t, pgserver.Config{Major: max(15, pgtest.Shared(t).Major())})
 		r := newRigOn(t, server, outboxTable, addRegion, `ALTER TABLE outbox ADD secret text DEFAULT 'private'`,
 			`CREATE PUBLICATION outbox_relay FOR TABLE outbox (id, aggregatetype, aggregateid, type, payload, secret)`)
 		r.stream(t, "-slot.create").Stop(t)
 		execAt(t, r.db.DSN, eventIn("outbox", "r1"), `ALTER PUBLICATION outbox_relay SET TABLE outbox`,
 			`ALTER TABLE outbox RENAME secret TO note`, eventIn("outbox", "r2"))
-		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", advice)
-		r.stream(t, append(strings.Fields(advice), regionHeader)...)
+		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", previousOptions)
+		r.stream(t, ignoreMissing, regionHeader) // the manual's remedy for a column that is really new
 		r.requireEvents(t, "r1 k x", "r2 k x north")
 	})
 	t.Run("last column replaced", func(t *testing.T) {
 		t.Parallel()
-		const advice = "-table.field.additional.missing ignore"
 		r := newRig(t, outboxTable, `ALTER TABLE outbox ADD secret text DEFAULT 'private'`)
 		r.stream(t).Stop(t)
 		execAt(t, r.db.DSN, eventIn("outbox", "r1"), addRegion+`, DROP secret`, eventIn("outbox", "r2"))
-		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", advice)
-		r.stream(t, append(strings.Fields(advice), regionHeader)...)
+		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, "it lacks region", previousOptions)
+		r.stream(t, ignoreMissing, regionHeader) // the manual's remedy for a column that is really new
 		r.requireEvents(t, "r1 k x", "r2 k x north")
+	})
+}
+
+func TestColumnReplacedByACopyKeepsItsValues(t *testing.T) {
+	t.Parallel()
+	const (
+		table     = `CREATE TABLE outbox (id text PRIMARY KEY, original text, aggregatetype text, aggregateid text, payload text)`
+		insert    = `INSERT INTO outbox (id, aggregatetype, aggregateid, payload, %s) VALUES ('%s', 'all', 'k', 'x', '%s')`
+		migration = `ALTER TABLE outbox ADD copy text; UPDATE outbox SET copy = original; ALTER TABLE outbox DROP original`
+	)
+	for name, c := range map[string]struct{ options, value, want string }{
+		"header":         {"-table.fields.additional.placement=%s:header:region", "north", "k x north"},
+		"headers column": {"-table.field.event.headers=%s", `{"region": "north"}`, "k x north"},
+		"key":            {"-table.field.event.key=%s", "north", "north x"},
+		"envelope": {
+			"-table.fields.additional.placement=%s:envelope:region -value.converter=json -value.converter.schemas.enable=false",
+			"north", `k {"payload":"x","region":"north"}`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, table)
+			previous, current := strings.Fields(fmt.Sprintf(c.options, "original")), strings.Fields(fmt.Sprintf(c.options, "copy"))
+			r.stream(t, previous...).Stop(t)
+			execAt(t, r.db.DSN, fmt.Sprintf(insert, "original", "r1", c.value), migration, fmt.Sprintf(insert, "copy", "r2", c.value))
+
+			first := r.launch(t, current...)
+			first.MustEnd(t, exitConfig, "it lacks copy", previousOptions)
+			second := r.launch(t, previous...)
+			second.MustEnd(t, exitConfig, "Correct those options")
+			if log := first.Stderr() + second.Stderr(); strings.Contains(log, "additional.missing") || strings.Contains(log, "pg_drop") {
+				t.Errorf("the advice would lose the value:\n%s", log)
+			}
+			r.stream(t, current...)
+			r.requireEvents(t, "r1 "+c.want, "r2 "+c.want)
+		})
+	}
+	t.Run("both columns in one transaction", func(t *testing.T) {
+		t.Parallel()
+		r := newRig(t, table)
+		r.stream(t).Stop(t)
+		execAt(t, r.db.DSN, fmt.Sprintf(insert, "original", "r1", "north")+";"+migration+";"+fmt.Sprintf(insert, "copy", "r2", "north"))
+		r.stream(t, ignoreMissing, "-table.fields.additional.placement=original:header:region,copy:header:region")
+		r.requireEvents(t, "r1 k x north", "r2 k x north")
 	})
 }

@@ -27,11 +27,11 @@ func TestChangingColumns(t *testing.T) {
 	g.next(t) // migration
 	g.next(t) // relay
 	g.awaitLog(t, "relaying rows from before a column change")
-	if tenant, sent := firstRecord(t, g.brokers, topic)["header `tenant`"]; sent {
-		t.Errorf("the older event has the tenant %q", tenant)
+	if region, sent := firstRecord(t, g.brokers, topic)["header `region`"]; sent {
+		t.Errorf("the older event has the region %q", region)
 	}
-	g.db.Exec(t, `INSERT INTO outbox (aggregatetype, aggregateid, type, tenant) VALUES ('invoice', '1', 'Changed', 'acme')`)
-	if record := firstRecord(t, g.brokers, "outbox.event.invoice"); record["header `tenant`"] != "acme" {
+	g.db.Exec(t, `INSERT INTO outbox (aggregatetype, aggregateid, type, region) VALUES ('invoice', '1', 'Changed', 'north')`)
+	if record := firstRecord(t, g.brokers, "outbox.event.invoice"); record["header `region`"] != "north" {
 		t.Errorf("the newer event is %q", record)
 	}
 

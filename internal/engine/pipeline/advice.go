@@ -28,9 +28,8 @@ func IsFatal(err error) bool { return errors.As(err, new(*fatalError)) }
 
 // Origin says how operators locate an event, and so which remedies an error may suggest.
 type Origin struct {
-	Slot     string // empty unless events are read from the WAL
-	Polled   bool   // positions are values of the position column, not LSNs
-	Recovers bool   // slot recovery is on
+	Slot   string // empty unless events are read from the WAL
+	Polled bool   // positions are values of the position column, not LSNs
 }
 
 func (o Origin) position(at pglogrepl.LSN) string {
@@ -84,24 +83,16 @@ func (o Origin) skipOptions(at Place, id []byte) repair.Options {
 	return options
 }
 
-// mismatchAdvice is the remedy for rows in the WAL that do not fit the options. It offers to discard them only
-// if they lack a required column, although the options fit the table as it is now.
-func (o Origin) mismatchAdvice(err error, optionsFitTable bool) string {
+// olderRowAdvice is the remedy for a row in the WAL that does not fit the options, although its table does. The other
+// remedies can lose a value or an event, so they are only in the manual, with their conditions.
+const olderRowAdvice = ". Restart with the options from before the column change until these rows are relayed; the events remain in the slot. " +
+	"If no options fit the rows, see docs/outbox-table.md#older-rows-that-do-not-fit"
+
+// wrongOptionsAdvice is the remedy for options that fit neither a row in the WAL nor its table.
+func wrongOptionsAdvice(mismatch error) string {
 	var required interface{ RequiredColumnMissing() }
-	switch {
-	case errors.As(err, new(*router.AdditionalMissingError)):
-		return ". If these rows were written before the column was added, restart with this option until they are relayed:" +
-			"\n\t" + repair.With("table.field.additional.missing", "ignore").String()
-	case !errors.As(err, &required):
-		return ". Change that option or set it to an empty value, and restart; the events remain in the slot"
-	case !optionsFitTable:
+	if errors.As(mismatch, &required) || errors.As(mismatch, new(*router.AdditionalMissingError)) {
 		return ". Correct those options or the table, and restart; the events remain in the slot"
 	}
-	then := "\nThen resend all rows of the table by restarting once with:\n\t" + repair.With("snapshot.mode", "when_needed").String()
-	if o.Recovers {
-		then = "\nThen restart; slot recovery sends the undelivered rows from the table"
-	}
-	return ". If these rows have the value in another column, restart with the options of that time until they are relayed. " +
-		"If the column was missing or unpublished, restoring it does not repair them. " +
-		"In that case, drop the slot:\n\tSELECT pg_drop_replication_slot(" + replication.Literal(o.Slot) + ");" + then
+	return ". Change that option or set it to an empty value, and restart; the events remain in the slot"
 }

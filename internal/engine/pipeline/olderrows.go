@@ -25,20 +25,24 @@ func (h *Handler) bindOlder(rel *schema.Relation, isChild bool, mismatch error) 
 	}
 	current := h.catalog.definition(rel.OID)
 	if current.Whole == nil || h.cfg.Routable(current.Whole) != nil {
-		return nil, stopAtColumns(mismatch, h.feed.mismatchAdvice(mismatch, false))
+		return nil, stopAtColumns(mismatch, wrongOptionsAdvice(mismatch))
 	}
 	if renamed := h.withCurrentNames(rel, &current, isChild); renamed != nil && h.cfg.Routable(current.Relation) == nil {
 		if err := h.feed.Describe(renamed); err != nil { // constraints and defaults are found by name
 			return nil, err
 		}
-		added := lackedBy(renamed, current.Relation)
+		var added []string
+		// If a column of the row was dropped, a new one may be its copy, and omitting that would lose the value.
+		if dropped := lackedBy(current.Relation, renamed); dropped == nil {
+			added = lackedBy(renamed, current.Relation)
+		}
 		if t, err := h.cfg.bindWithout(added, renamed); err == nil {
 			h.cfg.Log.Warn().Stringer("table", rel).Str("written_with", rel.ColumnNames()).Strs("omitted", added).
 				Msg("relaying rows from before a column change")
 			return t, nil
 		}
 	}
-	return nil, stopAtColumns(h.blameRow(rel, current.Whole, mismatch), h.feed.mismatchAdvice(mismatch, true))
+	return nil, stopAtColumns(h.blameRow(rel, current.Whole, mismatch), olderRowAdvice)
 }
 
 func stopAtColumns(cause error, advice string) error {
