@@ -37,7 +37,7 @@ var layers = [][]string{
 	{"internal/progress/cursor"},
 	{"internal/progress/pinnedsql", "internal/process", "router/registry"},
 	{"internal/config", "router/kafka"},
-	{"internal/process/daemon", "internal/kafka/receipt"},
+	{"internal/process/daemon", "internal/kafka/receipt", "internal/kafka/recordsize"},
 	{"replication", "router"},
 	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},
 	{"internal/postgres/pgsession", "schema", "offsets"},

@@ -150,12 +150,12 @@ const (
 
 // reasonOf puts an error into a bounded set of names.
 func reasonOf(err error) string {
-	var code sarama.KError
+	code := brokersCode(err)
 	var config *ConfigError
 	var netErr net.Error
 	var garbled sarama.PacketDecodingError
 	switch {
-	case errors.As(err, &code) && (code == sarama.ErrSASLAuthenticationFailed || code == sarama.ErrUnsupportedSASLMechanism):
+	case code == sarama.ErrSASLAuthenticationFailed, code == sarama.ErrUnsupportedSASLMechanism:
 		return "authentication"
 	case errors.As(err, &code):
 		return codeName(code)

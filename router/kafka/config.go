@@ -14,6 +14,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/eventhubs"
 )
 
 // Defaults that a zero field of Config stands for; they are the Java
@@ -117,7 +118,8 @@ func (c Config) withDefaults() Config {
 	c.TopicCreation.ReplicationFactor = cmp.Or(c.TopicCreation.ReplicationFactor, -1)
 	c.DeadLetters.ReplicationFactor = cmp.Or(c.DeadLetters.ReplicationFactor, -1)
 	c.MaxInFlight = cmp.Or(c.MaxInFlight, MaxInFlight)
-	c.applyEventHubsLimits()
+	c.MaxRequestSize = eventhubs.MaxRequestSize(c.BootstrapServers, c.MaxRequestSize, DefaultMaxRequestSize)
+	c.MaxIdle = eventhubs.MaxIdle(c.BootstrapServers, c.MaxIdle, DefaultMaxIdle)
 	c.Security = c.Security.withDefaults()
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -95,7 +96,7 @@ func (s *session) sendDeadLetter(e *RecordError) {
 	if e.Reason == ReasonTimestamp || m.Timestamp < 0 || m.Timestamp > maxTimestamp {
 		m.Timestamp = now.UnixMilli()
 	}
-	size := recordSize(m) + d.contextSize(m)
+	size := recordsize.Of(&m.Record) + d.contextSize(m)
 	if size > maxDeadLetterSize {
 		s.refuseRecord(s.refusalOf(m, d.Topic, nil, ReasonTooLarge, fmt.Sprintf("the dead letter's %d bytes exceed the limit of %d", size, maxDeadLetterSize)))
 		return
@@ -186,12 +187,12 @@ func hasHeader(m *Message, key string) bool {
 	return slices.ContainsFunc(m.Headers, func(h router.Header) bool { return h.Key == key })
 }
 
-// contextSize is what those headers add to recordSize, at most.
+// contextSize is what those headers add to a record's size, at most.
 func (d *DeadLetters) contextSize(m *Message) int {
 	const moreHeaders = 4 // bytes for a longer count of headers
 	size := moreHeaders
 	for _, h := range d.contextHeaders(m) {
-		size += varintSize(len(h.Key)) + len(h.Key) + bytesSize(h.Value)
+		size += recordsize.OfHeader(&h)
 	}
 	return size
 }

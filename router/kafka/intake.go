@@ -3,9 +3,9 @@ package kafka
 import (
 	"fmt"
 	"math"
-	"math/bits"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -63,7 +63,7 @@ func (s *session) accept(m *Message, now time.Time) {
 	if m.Timestamp == NoTimestamp {
 		m.Timestamp = now.UnixMilli() // now and not when it is sent, so that a repeat is the same
 	}
-	size := recordSize(m)
+	size := recordsize.Of(&m.Record)
 	if reason, detail := s.checkLocally(m, size); reason != "" {
 		s.refuseRecord(s.refusalOf(m, m.Topic, nil, reason, detail))
 		return
@@ -106,8 +106,8 @@ func (s *session) checkLocally(m *Message, size int) (reason, detail string) {
 	if s.isReceipts(m.Topic) && s.txn.phase != phaseReceipts {
 		return ReasonTopicName, "this topic is reserved for the receipts of transactional.id"
 	}
-	if size += batchOverhead; size > s.cfg.MaxRequestSize {
-		return ReasonTooLarge, fmt.Sprintf("its %d bytes exceed max.request.size, %d", size, s.cfg.MaxRequestSize)
+	if !recordsize.Fits(size, s.cfg.MaxRequestSize) {
+		return ReasonTooLarge, fmt.Sprintf("its %d bytes exceed max.request.size, %d", size+recordsize.BatchOverhead, s.cfg.MaxRequestSize)
 	}
 	if m.Timestamp < 0 || m.Timestamp > maxTimestamp {
 		return ReasonTimestamp, fmt.Sprintf("timestamp %d ms is not between 1970 and 2262", m.Timestamp)
@@ -230,38 +230,4 @@ func (q *queue) keepBefore(ord uint64, drop func(*Message)) {
 			drop(m)
 		}
 	}
-}
-
-const (
-	// batchOverhead is the size of a record batch's header (format 2).
-	batchOverhead = 61
-	// maxRecordOverhead is what a record takes at most beside key, value and
-	// headers: 5 bytes of length, 10 of timestamp, 5 of offset, 1 of attributes.
-	maxRecordOverhead = 21
-)
-
-// recordSize is the upper bound of a record's encoded size in bytes as Kafka's
-// Java producer computes it (DefaultRecord.recordSizeUpperBound), so that the
-// same records fit under the same max.request.size.
-func recordSize(m *Message) int {
-	size := maxRecordOverhead + bytesSize(m.Key) + bytesSize(m.Value) + varintSize(len(m.Headers))
-	for i := range m.Headers {
-		h := &m.Headers[i]
-		size += varintSize(len(h.Key)) + len(h.Key) + bytesSize(h.Value)
-	}
-	return size
-}
-
-// bytesSize is the size of a length-prefixed field; null has the length -1,
-// which takes one byte.
-func bytesSize(b []byte) int {
-	if b == nil {
-		return 1
-	}
-	return varintSize(len(b)) + len(b)
-}
-
-// varintSize is the size of a non-negative number as a zigzag varint.
-func varintSize(n int) int {
-	return (bits.Len64(uint64(n)<<1|1) + 6) / 7
 }

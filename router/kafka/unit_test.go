@@ -1,12 +1,15 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -32,7 +35,7 @@ func TestRecordSize(t *testing.T) {
 			21 + 2 + 1 + 1 + (3 + 4) + (2 + 1),
 		},
 	} {
-		if got := recordSize(&Message{Record: c.record}); got != c.want {
+		if got := recordsize.Of(&c.record); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -58,7 +61,7 @@ func build(s *session, n *node, messages []*Message) int {
 func newBuilder() (*session, *node) {
 	n := &node{id: 1, addr: "127.0.0.1:1", conn: new(conn)}
 	p := &Producer{cfg: Config{}.withDefaults(), log: zerolog.Nop(), nodes: []*node{n}}
-	s := &session{Producer: p, topics: map[string]*topic{}, batchCap: p.requestCap() - batchOverhead}
+	s := &session{Producer: p, topics: map[string]*topic{}, batchCap: p.requestCap() - recordsize.BatchOverhead}
 	t := s.topicOf("a")
 	t.usable = true
 	for id := range int32(6) {
@@ -148,5 +151,14 @@ func TestEventHubsDefaultsStayWithinItsLimits(t *testing.T) {
 		if (cfg.MaxRequestSize < 1_046_528) != want || (cfg.MaxIdle < 240*time.Second) != want {
 			t.Errorf("%s: max.request.size is %d and connections.max.idle.ms is %v", addr, cfg.MaxRequestSize, cfg.MaxIdle)
 		}
+	}
+}
+
+// sarama wraps the code in this way when a broker rejects a re-authentication with a message of its own.
+func TestRejectedReauthenticationCountsAsAuthentication(t *testing.T) {
+	t.Parallel()
+	err := sarama.Wrap(sarama.ErrSASLAuthenticationFailed, errors.New("invalid credentials"))
+	if reason := reasonOf(fmt.Errorf("produce: %w", err)); reason != "authentication" {
+		t.Errorf("counted as %s", reason)
 	}
 }
