@@ -2,6 +2,7 @@ package router
 
 import (
 	"encoding/json"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -33,4 +34,11 @@ func (s *settings) expandAroundPayload(content []byte) (_ *schema.Schema, _ sche
 	inferred.Fields = append(inferred.Fields, schema.Field{Name: s.EventPayload, Schema: opaque})
 	v.Items = append(v.Items, embedded(payload))
 	return inferred, v, true
+}
+
+// hasTextPayload reports whether a logical message's payload is a string, which is then treated like a row's text column.
+func (s *settings) hasTextPayload(message *schema.Schema) bool {
+	return slices.ContainsFunc(message.Fields, func(f schema.Field) bool {
+		return f.Name == s.EventPayload && f.Schema.Type == schema.TypeString
+	})
 }

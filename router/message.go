@@ -40,7 +40,7 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 		return errors.New("the message content is not UTF-8")
 	}
 	s, v, why := r.settings.message.expand(content)
-	if why != "" && r.settings.rules.Embed {
+	if rules := r.settings.rules; (why != "" && rules.Embed) || (rules.EmbedAll && !r.settings.hasTextPayload(s)) {
 		if around, fields, ok := r.settings.expandAroundPayload(content); ok {
 			s, v, why = around, fields, ""
 		}

@@ -236,6 +236,9 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 		rec.Unexpanded = schema.NotText
 		return s, v
 	}
+	if w.expander.rules.EmbedAll && embeddable(v.Bytes) {
+		return s, embedded(v.Bytes)
+	}
 	inferred, expanded, why := w.expander.expand(v.Bytes)
 	if why != "" && w.expander.rules.Embed && embeddable(v.Bytes) {
 		return s, embedded(v.Bytes)

@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/eventhubs"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -47,6 +48,7 @@ func (s *Settings) Complete(log zerolog.Logger, metrics *health.Metrics) (relay.
 func (s *Settings) Routing() (pipeline.Options, error) {
 	routing := s.Relay.Options
 	routing.Rules = s.recordRules()
+	routing.MaxRequestSize = eventhubs.MaxRequestSize(s.Kafka.BootstrapServers, s.Kafka.MaxRequestSize, kafka.DefaultMaxRequestSize)
 	routing, errRouter := routing.WithRouting(s.RouterOptions())
 	after, errTransforms := s.transforms()
 	if after != nil {

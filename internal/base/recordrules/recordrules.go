@@ -6,4 +6,5 @@ package recordrules
 type Rules struct {
 	Debezium38 bool // debezium.compatibility=3.8: use that release's schemas
 	Embed      bool // expand.json.failure=embed
+	EmbedAll   bool // with Embed: also embed the payloads that could be expanded
 }

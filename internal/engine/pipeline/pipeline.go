@@ -20,6 +20,7 @@ type Options struct {
 	Router         *router.Router
 	Routing        router.Options             // from which Router was built
 	Rules          recordrules.Rules          // likewise
+	MaxRequestSize int                        // as the producer enforces it
 	ExcludeColumns replication.List           // column.exclude.list
 	Unavailable    []byte                     // unavailable.value.placeholder
 	After          func(*router.Record) error // transforms.after; may be nil
@@ -59,7 +60,7 @@ func (o *Options) Routable(rel *schema.Relation) error {
 }
 
 // postprocess applies the expansion policy and the transforms to a routed record.
-func (o *Options) postprocess(rec *router.Record) (failure, error) {
+func (o *Options) postprocess(rec *router.Record, e *event) (failure, error) {
 	if rec.Unexpanded != "" && o.Errors.FailUnexpanded {
 		return payloadFailure, fmt.Errorf("the payload cannot be expanded (%s), and expand.json.failure is fail", rec.Unexpanded)
 	}
@@ -68,6 +69,7 @@ func (o *Options) postprocess(rec *router.Record) (failure, error) {
 			return transformFailure, fmt.Errorf("transforms.after: %w", err)
 		}
 	}
+	o.embedIfTooLarge(rec, e)
 	return failure{}, nil
 }
 

@@ -49,7 +49,7 @@ func (r *RowRouter) route(projected []schema.Datum) (*router.Record, error) {
 	if err := r.table.plan.Route(projected, r.nowMs, &r.record); err != nil {
 		return nil, err
 	}
-	if _, err := r.options.postprocess(&r.record); err != nil {
+	if _, err := r.options.postprocess(&r.record, &event{table: r.table, values: projected}); err != nil {
 		return nil, err
 	}
 	return &r.record, nil
