@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 )
 
 // RefusedError reports that the registry rejected a schema or does not have it. Records
@@ -55,7 +57,9 @@ func (s *side) classify(subject string, err error) error {
 	case !ok || !fromRegistry(response) || concurrentRegistration.MatchString(response.Message):
 		return err
 	case response.StatusCode == http.StatusConflict:
-		return &RefusedError{subject, fmt.Errorf("%w; relax the subject's compatibility level (PUT /config/%s)", err, url.PathEscape(subject))}
+		return &RefusedError{subject, fmt.Errorf("%w; if only some objects of an expanded array have a field, set %s; "+
+			"otherwise relax the subject's compatibility level (PUT /config/%s); see docs/avro.md#schema-changes",
+			err, repair.Setting("debezium.compatibility", "3.8"), url.PathEscape(subject))}
 	case response.StatusCode == http.StatusUnprocessableEntity && response.ErrorCode != codeReadOnly:
 		return &RefusedError{subject, err}
 	case isNotFound(err) && !s.AutoRegister:

@@ -145,4 +145,5 @@ func TestRealRegistry(t *testing.T) {
 
 	t.Run("use.latest.version", s.testLatestVersion)
 	t.Run("Protobuf recipe", s.testProtobufRecipe)
+	t.Run("optional field in an array", s.testOptionalFieldInAnArray)
 }

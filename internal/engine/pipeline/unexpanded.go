@@ -17,12 +17,12 @@ func (h *Handler) warnAboutUnexpanded(reason schema.Unexpanded) {
 	}
 	h.loggedUnexpanded = append(h.loggedUnexpanded, reason)
 	h.cfg.Log.Warn().Stringer("reason", reason).Str("topic", h.record.Topic).Str("id", h.loggedID()).
-		Msg("payload cannot be expanded: " + explainUnexpanded(reason) +
+		Msg("payload cannot be expanded: " + h.cfg.explainUnexpanded(reason) +
 			". Further events with this reason are only counted, in outbox_relay_unexpanded_payloads_total")
 }
 
 // explainUnexpanded returns the cause, the effect and the remedy.
-func explainUnexpanded(reason schema.Unexpanded) string {
+func (o *Options) explainUnexpanded(reason schema.Unexpanded) string {
 	embed := "set " + repair.Setting("expand.json.failure", "embed") + ", which requires the json converter without schemas"
 	switch reason {
 	case schema.NotText:
@@ -33,7 +33,16 @@ func explainUnexpanded(reason schema.Unexpanded) string {
 	case schema.NotJSON:
 		return "it is invalid JSON or exceeds the parser's limits, so it is sent as a string. Correct the application that writes it, or set " +
 			repair.Setting("expand.json.failure", "fail") + " to reject such events"
-	default:
-		return "no schema fits it, as with prices of 10 and 10.5 in one array, so it is sent as a string. To send it as JSON, " + embed
 	}
+	const mixedTypes = "no schema fits it, as with prices of 10 and 10.5 in one array"
+	remedy := "To send it as JSON, " + embed
+	if o.Routing.ValueConverter.Name == "avro" {
+		remedy = "Give the values of each field one type"
+	}
+	if o.Routing.FieldNameAdjustment != "avro" {
+		return mixedTypes + ", so it is sent as a string. " + remedy
+	}
+	return "two of its fields get the same name, as +1 and -1 do, or " + mixedTypes + ", so it is sent as a string. For colliding names, set " +
+		repair.Setting("field.name.adjustment.mode", "avro_unicode") + ", which also spells other renamed fields differently; " +
+		"otherwise see docs/compatibility.md#expanded-json"
 }
