@@ -22,7 +22,8 @@ type Monitor struct {
 
 	mu      sync.Mutex
 	session Session
-	queue   *queue.Queue // nil between sessions
+	queue   *queue.Queue    // nil between sessions
+	stopped <-chan struct{} // see SendsUntil
 
 	lastHeartbeat time.Time
 }
@@ -63,6 +64,14 @@ func (m *Monitor) SetQueue(q *queue.Queue) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.queue = q
+}
+
+// SendsUntil sets the channel that is closed when the new session stops sending. A stopped producer forgets its
+// unanswered requests, so its own status would look healthy.
+func (m *Monitor) SendsUntil(stopped <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopped = stopped
 }
 
 // Failed records a session failure that will be retried.
@@ -130,7 +139,7 @@ type Components struct {
 // Status returns the current state without blocking.
 func (m *Monitor) Status(c Components) Status {
 	m.mu.Lock()
-	session, q, lastHeartbeat := m.session, m.queue, m.lastHeartbeat
+	session, q, stopped, lastHeartbeat := m.session, m.queue, m.stopped, m.lastHeartbeat
 	m.mu.Unlock()
 	var stats queue.Stats
 	if q != nil {
@@ -164,6 +173,11 @@ func (m *Monitor) Status(c Components) Status {
 	}
 	if s.Lag != nil {
 		s.Lag.Seconds = s.age(stats.Oldest).Seconds()
+	}
+	select {
+	case <-stopped:
+		s.sendingStopped = true
+	default:
 	}
 	s = Evaluate(s, m.maxAge)
 	// Only after Evaluate: heartbeats have their own producer, and must not hide a stall of the events.

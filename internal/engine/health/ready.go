@@ -60,6 +60,8 @@ func (s *Status) readProblem() string {
 		return "nothing has been relayed since the last failure: " + s.LastError
 	case silence > maxSilence:
 		return fmt.Sprintf("PostgreSQL has sent nothing for %s", silence.Round(time.Second))
+	case s.sendingStopped && s.Unreachable == "":
+		return inactive + " (between sessions)"
 	}
 	return s.Unreachable
 }

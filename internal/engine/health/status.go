@@ -30,6 +30,8 @@ type Status struct {
 
 	At      time.Time `json:"-"`
 	waiting map[queue.Group]queue.Waiting
+	// sendingStopped is set from the moment that a session stops its producer, until the next session.
+	sendingStopped bool
 }
 
 // Phase is what a relay is doing.
