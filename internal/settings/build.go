@@ -11,6 +11,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/eventhubs"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/producerrole"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -21,10 +22,10 @@ func (s *Settings) Build(reg *prometheus.Registry, log zerolog.Logger, tracer *o
 	if err != nil {
 		return nil, nil, err
 	}
-	if config.Producer, err = kafka.New(s.Kafka, log, metrics); err != nil {
+	if config.Producer, err = kafka.NewWithRole(s.Kafka, log, metrics, producerrole.Role{Brokers: s.brokers}); err != nil {
 		return nil, nil, err
 	}
-	config.Tracer, config.Cluster = tracer, kafka.NewReader(s.Kafka)
+	config.Tracer, config.Cluster = tracer, kafka.NewReader(s.Kafka).Sharing(s.brokers)
 	logImport(log, s.Imported())
 	built := relay.New(config)
 	health.RegisterGauges(reg, config.Replication.Slot, built.Status)

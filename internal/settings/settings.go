@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -33,6 +34,7 @@ type Settings struct {
 	Polling  polling.Config
 	Router   router.Options
 	Kafka    kafka.Config
+	brokers  *brokerlist.List // shared by all Kafka clients of the relay
 	Web      web.Config
 	Log      logging.Config
 
@@ -73,7 +75,7 @@ outbox-relay -config connector.json -config connect.properties \
 
 // Declare names every option once: its group, default and help. What belongs together is checked after all are set.
 func Declare(version string) (*options.Set, *Settings) {
-	s := &Settings{Version: version, Router: router.DefaultOptions()}
+	s := &Settings{Version: version, Router: router.DefaultOptions(), brokers: new(brokerlist.List)}
 	set := options.New(options.Program{
 		Name:     Program,
 		Version:  version,

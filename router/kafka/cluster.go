@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 )
 
 // control asks the cluster everything but to take records, over a connection of
@@ -19,10 +21,11 @@ import (
 // time, each on a goroutine of its own, since it may take as long as it takes to
 // dial every broker.
 type control struct {
-	cfg  *Config
-	conn *conn           // nil if there is none in order
-	life context.Context //nolint:containedctx // of its connections
-	stop func()          // makes a question under way fail at once; any goroutine may call it
+	brokers *brokerlist.List
+	cfg     *Config
+	conn    *conn           // nil if there is none in order
+	life    context.Context //nolint:containedctx // of its connections
+	stop    func()          // makes a question under way fail at once; any goroutine may call it
 }
 
 // question is one that control asks. What ask finds out it keeps for answered, which
@@ -33,7 +36,6 @@ type question struct {
 	answered func(now time.Time) error
 
 	first    string        // address to ask before all others
-	brokers  []string      // known addresses, beside the bootstrap servers
 	throttle time.Duration // ask nothing before
 	failed   unreachable   // why no broker has answered
 }
@@ -77,9 +79,7 @@ func (c *control) asked(q *question) bool {
 
 // addresses are all that are known, in any order.
 func (c *control) addresses(q *question) []string {
-	all := slices.Concat(c.cfg.BootstrapServers, q.brokers)
-	slices.Sort(all)
-	all = slices.Compact(all)
+	all := c.brokers.After(c.cfg.BootstrapServers)
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
 	if q.first != "" {
 		all = append([]string{q.first}, all...)
@@ -137,7 +137,6 @@ func (s *session) ask(now time.Time) {
 	if q == nil {
 		return
 	}
-	q.brokers = s.listedBrokers()
 	if q.first == "" {
 		q.first = s.metadataBroker(now)
 	}
@@ -147,16 +146,6 @@ func (s *session) ask(now time.Time) {
 		s.control.put(q)
 		s.asked <- q
 	})
-}
-
-// listedBrokers returns the addresses from the latest metadata.
-func (s *session) listedBrokers() (addrs []string) {
-	for _, n := range s.nodes {
-		if n.listed {
-			addrs = append(addrs, n.addr)
-		}
-	}
-	return addrs
 }
 
 func (s *session) nextQuestion(now time.Time) *question {
@@ -190,9 +179,9 @@ func (s *session) nextQuestion(now time.Time) *question {
 			names = append(names, name)
 		}
 	}
-	if len(names) == 0 { // only whether somebody is there
+	if len(names) == 0 { // only the brokers, which the first event will need if the bootstrap servers are down by then
 		return &question{
-			ask:      func(c *conn) (time.Duration, error) { return 0, c.checkVersion(&s.cfg) },
+			ask:      func(c *conn) (time.Duration, error) { return c.learnBrokers(s.role.Brokers) },
 			answered: func(time.Time) error { return nil },
 		}
 	}
@@ -320,6 +309,16 @@ func (c *conn) metadata(req *sarama.MetadataRequest) (*sarama.MetadataResponse, 
 		return nil, fmt.Errorf("request metadata from broker %s: %w", c.addr, err)
 	}
 	return resp, nil
+}
+
+// learnBrokers requests the cluster's brokers and stores them.
+func (c *conn) learnBrokers(known *brokerlist.List) (throttle time.Duration, err error) {
+	resp, err := c.metadata(brokerlist.Request(protocol))
+	if err != nil {
+		return 0, err
+	}
+	known.Learn(resp.Brokers)
+	return time.Duration(resp.ThrottleTimeMs) * time.Millisecond, nil
 }
 
 // takeID takes a producer id.

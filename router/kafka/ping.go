@@ -5,20 +5,17 @@ import (
 	"fmt"
 )
 
-// Ping returns nil if a bootstrap server accepts a new connection with the current credentials.
-// It may be called from any goroutine.
+// Ping returns nil if a bootstrap server, or a broker that the cluster has listed, accepts a new connection with the
+// current credentials. It may be called from any goroutine.
 func (p *Producer) Ping(ctx context.Context) error {
 	k := checker{ctx: ctx, cfg: &p.cfg}
 	defer k.close()
-	return k.reachAny()
-}
-
-// reachAny connects to the first bootstrap server that is reachable.
-func (k *checker) reachAny() error {
 	var failed unreachable
-	for _, addr := range k.cfg.BootstrapServers {
+	for _, addr := range p.role.Brokers.After(p.cfg.BootstrapServers) {
 		err := k.reach(addr)
 		if err == nil {
+			// A standby has no session, so this is how it learns the brokers for a takeover.
+			k.conn.learnBrokers(p.role.Brokers) //nolint:errcheck // the known brokers remain, and the next call tries again
 			return nil
 		}
 		failed = append(failed, err)

@@ -7,6 +7,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/producerrole"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
 	"github.com/outbox-relay/outbox-relay/router"
 )
@@ -44,6 +47,7 @@ import (
 // A Producer is used by one goroutine, that of Run; only Status is safe for others.
 type Producer struct {
 	cfg           Config
+	role          producerrole.Role
 	log           zerolog.Logger
 	obs           Observer
 	state         Status     // as Run knows it
@@ -70,14 +74,20 @@ type Producer struct {
 
 // New checks cfg and does no I/O.
 func New(cfg Config, log zerolog.Logger, obs Observer) (*Producer, error) {
+	return NewWithRole(cfg, log, obs, producerrole.Role{})
+}
+
+// NewWithRole is New for one of a relay's producers. It is meant only for this module.
+func NewWithRole(cfg Config, log zerolog.Logger, obs Observer, role producerrole.Role) (*Producer, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	p := &Producer{cfg: cfg.withDefaults(), log: log, obs: obs, who: nobody, proven: make(map[string]bool), topicIDs: make(map[string]sarama.Uuid)}
+	role.Brokers = cmp.Or(role.Brokers, new(brokerlist.List))
+	p := &Producer{cfg: cfg.withDefaults(), role: role, log: log, obs: obs, who: nobody, proven: make(map[string]bool), topicIDs: make(map[string]sarama.Uuid)}
 	if token := p.cfg.Security.token; token != nil {
 		token.logFailedRefreshes(log)
 	}
-	p.control = &control{cfg: &p.cfg}
+	p.control = &control{cfg: &p.cfg, brokers: role.Brokers}
 	p.deadLetterLog = deadLetterLog{cfg: &p.cfg.DeadLetters, log: log}
 	return p, nil
 }

@@ -41,7 +41,13 @@ func grant(w http.ResponseWriter, token string) {
 
 func TestConnectionsShareATokenUntilItIsRejected(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(6, "a"))
+	for _, brokers := range []int{1, 3} {
+		testSharedToken(t, brokers)
+	}
+}
+
+func testSharedToken(t *testing.T, brokers int) {
+	c := newCluster(t, kfake.NumBrokers(brokers), kfake.SeedTopics(6, "a"))
 	valid := acceptOnly(c, "token-1")
 	var requests atomic.Int32
 	cfg := configFor(c.Addrs()[0])
@@ -55,8 +61,11 @@ func TestConnectionsShareATokenUntilItIsRejected(t *testing.T) {
 
 	// The token of a standby was revoked before it sent anything.
 	valid.Store(new("token-2"))
-	if err := r.Ping(t.Context()); err == nil || errors.As(err, new(*kafka.ConfigError)) {
+	switch err := r.Ping(t.Context()); {
+	case brokers == 1 && (err == nil || errors.As(err, new(*kafka.ConfigError))):
 		t.Fatalf("got %v, want a transient error", err)
+	case brokers > 1 && err != nil:
+		t.Fatalf("got %v, want the next broker to accept a new token", err)
 	}
 	r.runAll(t, newSource(messages("a", 30, 30)...))
 	c.cut()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -48,5 +49,19 @@ func TestBackdatedEventIsSentWithAWarning(t *testing.T) {
 	const warning = "Kafka measures retention from it"
 	if log := p.Stderr(); strings.Count(log, warning) != 1 || !strings.Contains(log, `"id":"old"`) {
 		t.Errorf("want one warning, about the event old:\n%s", log)
+	}
+}
+
+func TestHeartbeatTopicNeedsOnlyOnePartition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, outboxTable)
+	r.bootstrap, _ = kafkatest.NewFake(t, 1, []string{topic, "beats.shop"})
+	p := r.stream(t, "-heartbeat.interval.ms=50", "-topic.heartbeat.prefix=beats", "-topic.prefix=shop", "-topic.creation.default.partitions=3")
+	r.insert(t, "r1")
+	r.records(t, "r1")
+	kafkatest.Read(t, []string{r.bootstrap}, func(all []*kgo.Record) bool { return len(all) > 0 }, "beats.shop")
+	p.Stop(t)
+	if log := p.Stderr(); strings.Count(log, "fewer partitions") != 1 || !strings.Contains(log, "--topic "+topic) {
+		t.Errorf("want a warning only about the topic of the events:\n%s", log)
 	}
 }

@@ -7,10 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/producerrole"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -27,7 +25,7 @@ const restartDelay = 5 * time.Second
 func (s *Service) sendRecords(ctx context.Context) {
 	log := s.Log.With().Str("component", "heartbeat").Logger()
 	failures := logging.NewRepeated(log, "cannot send heartbeats; events are not affected", "sending heartbeats recovered")
-	producer, err := kafka.New(producerConfig(s.Kafka), log.Hook(zerolog.HookFunc(ignorePartitionCount)), noObserver{})
+	producer, err := kafka.NewWithRole(producerConfig(s.Kafka), log, noObserver{}, producerrole.Role{Brokers: s.Brokers, SingleKey: true})
 	if err != nil {
 		failures.Failed(err)
 		return
@@ -49,13 +47,6 @@ func producerConfig(config kafka.Config) kafka.Config {
 	config.RetryTimeout = 0
 	config.AbandonTimeout = 100 * time.Millisecond
 	return config
-}
-
-// ignorePartitionCount drops a warning that is meant for event topics. All heartbeats have one key, and need one partition.
-func ignorePartitionCount(event *zerolog.Event, _ zerolog.Level, message string) {
-	if message == topicadvice.FewerPartitions {
-		event.Discard()
-	}
 }
 
 func (s *Service) runProducer(ctx context.Context, producer *kafka.Producer, failures *logging.Repeated) error {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 )
 
 // ErrSomeUnreachable is wrapped by ProbeBrokers if at least one broker has responded.
@@ -31,15 +33,13 @@ func (r *Reader) ProbeBrokers(ctx context.Context, timeout time.Duration) error 
 	return nil
 }
 
-// listBrokers returns the bootstrap server that responds first, and the brokers that it lists.
+// listBrokers returns the bootstrap server or shared broker that responds first, and the brokers that it lists.
 func (r *Reader) listBrokers(ctx context.Context) (source string, brokers []string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
-	err = r.visitAll(ctx, r.cfg.Bootstrap, func(addr string, b *sarama.Broker) error {
-		req := sarama.NewMetadataRequest(protocol, nil)
-		req.Topics = []string{} // the constructor turns an empty list into nil, which requests all topics
-		resp, err := b.GetMetadata(req)
+	err = r.visitAll(ctx, r.shared.After(r.cfg.Bootstrap), func(addr string, b *sarama.Broker) error {
+		resp, err := b.GetMetadata(brokerlist.Request(protocol))
 		if err != nil {
 			return fmt.Errorf("request metadata from broker %s: %w", addr, err)
 		}
@@ -48,6 +48,7 @@ func (r *Reader) listBrokers(ctx context.Context) (source string, brokers []stri
 		}
 		first.Do(func() {
 			source = addr
+			r.shared.Learn(resp.Brokers)
 			for _, listed := range resp.Brokers {
 				brokers = append(brokers, listed.Addr())
 			}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 )
 
 // protocol is the newest version whose requests are sent. sarama lowers it for older brokers.
@@ -54,14 +56,25 @@ var ErrUnknownTopic = errors.New("topic does not exist")
 type Reader struct {
 	cfg     Config
 	conns   map[string]Conn
-	brokers []string // addresses from the latest metadata
+	brokers []string         // addresses from the latest metadata
+	shared  *brokerlist.List // what the relay's other clients have learned
 	leaders map[Partition]string
 }
 
 // New returns a Reader without connecting. The caller must Close it.
 func New(cfg Config) *Reader {
-	return &Reader{cfg: cfg, conns: map[string]Conn{}, leaders: map[Partition]string{}}
+	return &Reader{cfg: cfg, shared: new(brokerlist.List), conns: map[string]Conn{}, leaders: map[Partition]string{}}
 }
+
+// Sharing returns a new Reader with the same configuration that also uses the brokers of the list.
+func (r *Reader) Sharing(brokers *brokerlist.List) *Reader {
+	sharing := New(r.cfg)
+	sharing.shared = brokers
+	return sharing
+}
+
+// Prefer names the broker to connect to first, until the Reader has requested metadata itself.
+func (r *Reader) Prefer(addr string) { r.brokers = []string{addr} }
 
 // Close closes all connections.
 func (r *Reader) Close() {
@@ -117,13 +130,13 @@ func (r *Reader) request(ctx context.Context, addr string, send func(*sarama.Bro
 	return nil
 }
 
-// requestAny tries connected brokers first, then the other known ones, then the bootstrap servers.
+// requestAny tries connected brokers first, then the other known ones, then the bootstrap servers and the shared brokers.
 func (r *Reader) requestAny(ctx context.Context, send func(*sarama.Broker) error) error {
 	var addrs []string
 	for addr := range r.conns {
 		addrs = append(addrs, addr)
 	}
-	addrs = append(append(addrs, r.brokers...), r.cfg.Bootstrap...)
+	addrs = append(append(addrs, r.brokers...), r.shared.After(r.cfg.Bootstrap)...)
 	var errs []error
 	tried := map[string]bool{}
 	for _, addr := range addrs {

@@ -3,10 +3,7 @@ package topicadvice
 
 import "fmt"
 
-// FewerPartitions is the log message about a topic that was created with too few partitions.
-const FewerPartitions = "topic has fewer partitions than topic.creation.default.partitions"
-
-// WhyFewerPartitions gives the likely cause, and the risk of the repair.
+// WhyFewerPartitions gives the likely cause of a topic with too few partitions, and the risk of the repair.
 const WhyFewerPartitions = "a consumer that started first may have created it. Adding partitions moves keys, so do that only " +
 	"when the consumers have read all of its events; see docs/recipes.md#adding-an-aggregate-type"
 
