@@ -43,6 +43,7 @@ func TestEmbedSendsAPayloadWhoseExpansionIsTooLarge(t *testing.T) {
 			options := append([]string{c.option, "-message.prefix.include.list=outbox"}, embedOptions...)
 			p := r.stream(t, options...)
 			r.db.Exec(t, `INSERT INTO outbox VALUES ('row', 'all', 'k', 'T', $1)`, payload)
+			r.db.Exec(t, `ALTER PUBLICATION outbox_relay SET (publish = 'insert, update')`)
 			r.db.Exec(t, `UPDATE outbox SET id = 'rekeyed'`)
 			r.db.Exec(t, emit, "object", payload)
 			r.db.Exec(t, emit, "string", string(quoted))

@@ -55,8 +55,7 @@ func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
 			repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String()
 	}
 	if options := o.skipOptions(at, id); len(options) > 0 {
-		advice += "\nTo skip this event, restart once with:\n\t" + options.String() +
-			"\nTo skip several events, set only " + repair.Option("skip.id") + `, to a list such as ["ID1","ID2"].`
+		advice += "\nTo skip this event, so that it is never sent, restart once with:\n\t" + options.String()
 	} else {
 		advice += "\nTo skip this event, exclude its row in the condition of " + repair.Option("snapshot.where") + " or -resend."
 	}
