@@ -3,6 +3,7 @@ package pooler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -55,15 +56,27 @@ func start(t testing.TB, program string, server *pgserver.Server, mode Mode) (ds
 	if os.Geteuid() == 0 {
 		args = []string{"-q", "-u", "nobody", file} // it refuses root
 	}
+	reaper, err := child.NewReaper("KILL", filepath.Dir(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := reaper.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	process, err := child.Start("pgbouncer", exec.Command(program, args...))
 	if err != nil {
 		t.Fatalf("%v (Debian: apt install pgbouncer)", err)
 	}
 	t.Cleanup(func() {
-		if err := process.Kill(); err != nil {
+		if err := errors.Join(process.Kill(), reaper.Forget(process)); err != nil {
 			t.Errorf("end PgBouncer: %v", err)
 		}
 	})
+	if err := reaper.Watch(process); err != nil {
+		t.Fatal(err)
+	}
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))
 	wait.Until(t, time.Minute, "PgBouncer listens", func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
