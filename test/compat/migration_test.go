@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/debezium"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -86,6 +87,19 @@ func (m *migration) needPlugin(t *testing.T, plugin string) {
 	if _, err := m.conn.Exec(m.ctx, "LOAD '"+plugin+"'"); err != nil {
 		need.Missing(t, "install postgresql-%d-%s: %v", m.db.Server.Major(), plugin, err)
 	}
+	// Current minor releases accept only the plugins in this parameter, and older ones do not have it.
+	const allowed = `SELECT setting FROM pg_settings WHERE name = 'output_plugin_libraries'`
+	if len(pgtest.Lines(t, m.db, allowed)) == 0 {
+		return
+	}
+	m.db.Exec(t, `ALTER SYSTEM SET output_plugin_libraries = pgoutput, test_decoding, decoderbufs`)
+	m.db.Exec(t, `SELECT pg_reload_conf()`)
+	wait.Until(t, time.Minute, "the server allows "+plugin, func(context.Context) error {
+		if setting := pgtest.Lines(t, m.db, allowed)[0]; !strings.Contains(setting, plugin) {
+			return errors.New(setting)
+		}
+		return nil
+	})
 }
 
 // createSecondSlot follows "A connector that uses decoderbufs", and returns the options for the new slot.

@@ -59,7 +59,7 @@ func writeParent(t *testing.T, name, child string, names ...string) string {
 	}
 	metadata := fmt.Sprintf("apiVersion: v2\nname: %s\nversion: 0.0.0-dev\ndependencies:\n", name)
 	for _, alias := range names {
-		metadata += fmt.Sprintf("- {name: %s, version: 0.0.0-dev, alias: %s, condition: %[2]s.enabled}\n", childName, alias)
+		metadata += fmt.Sprintf("- {name: %s, version: '>=0.0.0-0', alias: %s, condition: %[2]s.enabled}\n", childName, alias)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "Chart.yaml"), []byte(metadata), 0o600); err != nil {
 		t.Fatal(err)
