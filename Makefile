@@ -47,12 +47,15 @@ export RAPID_SEED ?= 1
 # RACE=1 runs the product's tests, and the relays of the suites that ask for it, with the race detector.
 RACE ?=
 
-# The command that runs tests. CI replaces it with one that also records their durations.
-GO_TEST ?= $(GO) test
+# How many of the slowest tests to list before the verdict.
+SLOWEST ?= 0
 
 # make check has vetted the tests. Those with servers mostly wait, so more of them run at once than there are cores.
 # But each keeps servers and writers busy while it waits, so more than this slows all of them down.
-TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO_TEST) -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) -parallel $(TESTS_AT_ONCE) $(ARGS)
+GO_TEST  = $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) -parallel $(TESTS_AT_ONCE) $(ARGS)
+# TEST runs go test and ends with a verdict. Each AND_TEST after it adds another go test to the same verdict.
+TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO) run ./test/verdict -slowest $(SLOWEST) $(GO_TEST) -json
+AND_TEST = -- $(GO_TEST) -json
 PACKAGES_AT_ONCE ?= $$(getconf _NPROCESSORS_ONLN)
 TESTS_AT_ONCE    ?= 6
 
@@ -66,15 +69,12 @@ CONCURRENT   = ./router/kafka ./replication/... ./internal/engine/... ./internal
 OTHER_SUITES = $(DELIVERY) $$($(GO) list ./test/... | grep -vE '/test/(compat|golden|deploy|upgrade)(/|$$)')
 
 # The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
-# A failure does not stop the later commands, so that one run reports all of them.
 # The short packages of make test leave more idle time, so one more of them runs at once.
 .PHONY: test
 test: PACKAGES_AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 test: prepare ## Test every feature against real servers; RACE=1 adds the race detector
-	@status=0; \
-	$(TEST) $(if $(RACE),-race) -skip $(call listed,test/slow.txt) $(PRODUCT) || status=1; \
-	$(TEST) -count=1 -run $(call listed,test/quick.txt) $(call packages_of,test/quick.txt) || status=1; \
-	exit $$status
+	@$(TEST) $(if $(RACE),-race) -skip $(call listed,test/slow.txt) $(PRODUCT) \
+	$(AND_TEST) -count=1 -run $(call listed,test/quick.txt) $(call packages_of,test/quick.txt)
 
 .PHONY: docs
 docs: ## Regenerate the generated parts of docs/ and deploy/
@@ -83,10 +83,14 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 	$(GO) test ./test/docs -run TestConfigurationReference -count=1 -args -update
 	$(GO) test ./internal/config/debezium -run TestDocument -count=1 -args -update
 
-# CI runs the next three targets after make check and make test.
+# CI runs the next four targets after make check and make test.
 .PHONY: delivery
 delivery: prepare ## Run the tests of delivery, recovery, dead letters and exactly-once that make test leaves out
 	@$(TEST) -count=1 -skip $(call listed,test/quick.txt) $(DELIVERY)
+
+.PHONY: deployment
+deployment: ## Test that the alerts fire and that the chart renders
+	@$(TEST) -count=1 -run '^(TestAlertsFire|TestChartRenders)$$' ./test/deploy
 
 .PHONY: race-short
 race-short: ## Run the concurrent packages' tests that need no server, with the race detector
@@ -97,12 +101,20 @@ upgrade: prepare ## Check the released interfaces, and upgrade from and roll bac
 	@$(TEST) -count=1 -run '^TestRelease|PreviousRelease' -skip '^TestReleasedUnits$$' ./test/upgrade
 
 # The parts run one after another, because several depend on a quiet machine. A failure does not stop the later ones.
-PARTS ?= race releases compat packaging brokers patroni partitions timed soak-release
+PARTS ?= versions race releases compat packaging brokers patroni partitions timed soak-release
 
 .PHONY: qualify
 qualify: ## Run everything that a release must pass besides CI, as root; each of PARTS is also a target
 	@failed=; for part in $(PARTS); do CI=true $(MAKE) $$part || failed="$$failed $$part"; done; \
 	[ -z "$$failed" ] || { echo "these parts failed:$$failed" >&2; exit 1; }
+
+# The oldest and the newest supported PostgreSQL.
+VERSIONS ?= 14 19
+
+.PHONY: versions
+versions: ## Run make test on each of the PostgreSQL VERSIONS, without cached results
+	@failed=; for version in $(VERSIONS); do OUTBOX_TEST_PG_VERSION=$$version $(MAKE) test ARGS="-count=1 $(ARGS)" || failed="$$failed $$version"; done; \
+	[ -z "$$failed" ] || { echo "make test failed on PostgreSQL$$failed" >&2; exit 1; }
 
 .PHONY: test-all
 test-all: suites releases compat packaging ## Run the parts of make qualify that need neither root nor a quiet machine
@@ -110,9 +122,8 @@ test-all: suites releases compat packaging ## Run the parts of make qualify that
 .PHONY: suites
 suites: prepare-all
 	@status=0; \
-	$(TEST) $(if $(RACE),-race) $(PRODUCT) || status=1; \
-	$(TEST) -count=1 -skip ReleasesOnNamedStates $(OTHER_SUITES) || status=1; \
-	(cd test/libraries && $(TEST) ./...) || status=1; \
+	$(TEST) $(if $(RACE),-race) $(PRODUCT) $(AND_TEST) -count=1 -skip ReleasesOnNamedStates $(OTHER_SUITES) || status=1; \
+	(cd test/libraries && $(GO_TEST) ./...) || status=1; \
 	exit $$status
 
 .PHONY: race
@@ -121,10 +132,7 @@ race: ## Run all tests that no other part of make qualify has; the race detector
 
 .PHONY: releases
 releases: prepare-all ## Upgrade from every release, and compare with the two latest on every named database state
-	@status=0; \
-	$(TEST) -count=1 ./test/upgrade || status=1; \
-	$(TEST) -count=1 -run ReleasesOnNamedStates ./test/agreement -release.all || status=1; \
-	exit $$status
+	@$(TEST) -count=1 ./test/upgrade $(AND_TEST) -count=1 -run ReleasesOnNamedStates ./test/agreement -release.all
 
 .PHONY: compat
 compat: prepare-all ## Compare with the real Debezium byte for byte, and migrate from it
@@ -134,7 +142,7 @@ compat: prepare-all ## Compare with the real Debezium byte for byte, and migrate
 packaging: prepare-all ## Test the archives, packages, units, manifests, chart, alerts and dashboard
 	@status=0; \
 	$(TEST) -count=1 ./test/deploy || status=1; \
-	(cd test/deploy/lint && $(TEST) -count=1 ./...) || status=1; \
+	(cd test/deploy/lint && $(GO_TEST) -count=1 ./...) || status=1; \
 	exit $$status
 
 TIMED = test/harness/timed/tests.txt

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
+)
+
+func TestVerdictNamesEachFailure(t *testing.T) {
+	need.FullSuite(t, "the compiler")
+	source := func(body string) *fstest.MapFile {
+		return &fstest.MapFile{Data: []byte(`package p; import "testing"; ` + body)}
+	}
+	t.Chdir(t.TempDir())
+	if err := os.CopyFS(".", fstest.MapFS{
+		"go.mod":         {Data: []byte("module " + module)},
+		"good/p_test.go": source(`func TestA(t *testing.T) { t.Log("noise") }; func TestB(t *testing.T) { t.Skip() }`),
+		"bad/p_test.go": source(`func TestA(t *testing.T) {
+			t.Run("it's (1)", func(t *testing.T) { t.Error("the cause") })
+			t.Run("other", func(*testing.T) {})
+		}`),
+		"crash/p_test.go":  source(`func TestA(*testing.T) { go panic("the crash"); select {} }`),
+		"broken/p_test.go": source(`func TestA(*testing.T) { absent() }`),
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args    string
+		passes  bool
+		shows   string
+		verdict string
+	}{
+		{"./good", true, "ok ", "1 passed, 0 failed, 1 skipped"},
+		{"./good -run=Nothing", false, "no tests to run", "0 passed, 0 failed, 0 skipped"},
+		{"./bad ./good", false, "the cause", "2 passed, 1 failed, 1 skipped"},
+		{"./crash", false, "the crash", "0 passed, 1 failed, 0 skipped"},
+		{"./broken", false, "undefined: absent", "0 passed, 1 failed, 0 skipped"},
+		{"./good -count=x", false, "exit status 2", "0 passed, 1 failed, 0 skipped"},
+	} {
+		var out strings.Builder
+		r := &report{out: &out}
+		r.run(strings.Fields("go test -json -vet=off " + c.args))
+		passes, text := r.printVerdict(), out.String()
+		if passes != c.passes || !strings.Contains(text, c.shows) || strings.Contains(text, "noise") || !strings.HasSuffix(text, c.verdict+"\n") {
+			t.Errorf("%s: passes is %t, with the output\n%s", c.args, passes, text)
+		}
+		if len(r.failures) > 0 {
+			lines := strings.Split(strings.TrimSpace(text), "\n")
+			repeat := lines[len(lines)-2]
+			if again, err := exec.Command("sh", "-c", repeat+` || echo "exit status $?"`).CombinedOutput(); !strings.Contains(string(again), c.shows) {
+				t.Errorf("%s does not repeat the failure (%v):\n%s", repeat, err, again)
+			}
+		}
+	}
+}
