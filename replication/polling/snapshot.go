@@ -55,7 +55,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 	advice := "to send them, run outbox-relay with -resend"
 	switch {
 	case row.Fresh && !s.cfg.Before:
-		last, message = row.Done, "rows that were in the table before polling was set up are not sent"
+		last, message = row.Done, "rows that were in the table before the setup are not sent"
 	case !row.Fresh && s.cfg.Before && !row.State.Snapshotted:
 		message = "snapshot.mode has no effect after the first start, so rows that predate the setup are not sent now"
 		if row.Start != nil {

@@ -39,7 +39,7 @@ func formatOf(word string) (short, reason string) {
 
 // foreignClasses are reasons for classes that are known and not to be had, by a part of their names.
 var foreignClasses = []struct{ part, reason string }{
-	{"io.debezium.converters.CloudEventsConverter", "CloudEvents are not supported"},
+	{"io.debezium.converters.CloudEventsConverter", "this converter is not supported; to send CloudEvents in binary mode, see docs/go.md#cloudevents"},
 	{"io.debezium.converters.ByteArrayConverter", "it passes bytea columns to its delegate; for bytea, use BinaryDataConverter (binary) or Kafka's own ByteArrayConverter (bytearray)"},
 	{"Serializer", "this is a producer serializer, not a converter; Connect would not start with it"},
 	{"apicurio", "Apicurio's wire format is not supported; with its registry, use " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v6"},

@@ -96,7 +96,7 @@ func TestWords(t *testing.T) {
 		{"stopping", func(v *health.Status) { v.State, v.Unacked.Events = health.PhaseStopping, 2 }, Wait, "Stopping.", "2 events waiting."},
 		{"spare", func(v *health.Status) {
 			v.State, v.WaitingForPID, v.WaitingForApp = health.PhaseWaitingForSlot, 4711, "outbox-relay@a"
-		}, Wait, "Standing by.", "outbox-relay@a (pid 4711) is the leader. This relay takes over when the leader stops."},
+		}, Wait, "Standing by.", "outbox-relay@a is the leader. This relay takes over when the leader stops."},
 		{"first connect", func(v *health.Status) { v.State, v.NotStreaming = health.PhaseConnecting, "refused" }, Wait, "Connecting to PostgreSQL.", "No events are relayed until the connection is established."},
 		{"database gone", func(v *health.Status) {
 			v.State, v.LostSince, v.LastError = health.PhaseBackingOff, now.Add(-5*time.Second), "refused"

@@ -94,9 +94,6 @@ func slotGone(v *health.Status) Words {
 // spare is a relay that waits for another one's end.
 func spare(v *health.Status) Words {
 	who := cmp.Or(v.WaitingForApp, "Another process")
-	if v.WaitingForPID != 0 {
-		who += fmt.Sprintf(" (pid %d)", v.WaitingForPID)
-	}
 	return Words{Tone: Wait, Title: "Standing by.", Detail: who + " is the leader. This relay takes over when the leader stops."}
 }
 

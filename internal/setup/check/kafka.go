@@ -204,7 +204,8 @@ func (n *notes) createCommand(topic string) string {
 func (n *notes) durability(check string, t *kafka.TopicFacts) {
 	switch least := t.MinInSync; {
 	case least > t.Replicas:
-		n.fail(check, daemon.Configuration(fmt.Errorf("min.insync.replicas %d is more than the topic's %d replicas: no record is accepted", least, t.Replicas)),
+		n.fail(check, daemon.Configuration(fmt.Errorf("min.insync.replicas %d is more than the topic's %d replicas: older brokers accept no record, "+
+			"and newer ones require fewer replicas than configured", least, t.Replicas)),
 			alter(t.Name, "min.insync.replicas", t.Replicas))
 	case least > t.InSync:
 		n.fail(check, fmt.Errorf("only %d replicas are in sync, and min.insync.replicas is %d: no record is accepted until brokers are back", t.InSync, least))
