@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/setup/report"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -223,9 +224,10 @@ func (n *notes) warnSetting(name, value, format string, args ...any) {
 	n.add(Finding{
 		Check:   name,
 		Level:   Warning,
-		Message: fmt.Sprintf(format, args...),
+		Message: fmt.Sprintf(format, args...) + ". Changing it needs a superuser, or a managed service's parameter settings",
 		Repair:  "ALTER SYSTEM SET " + name + " = " + value,
 		Then:    "SELECT pg_reload_conf()",
+		SQL:     report.RepairAndThen,
 	})
 }
 

@@ -65,7 +65,7 @@ func (n *notes) mergeRepairs() {
 	}
 	for i, f := range n.found {
 		if f.Step == repair.PreparesTable || f.Step == repair.Publishes && n.setupStreams(due.Setup) {
-			n.found[i].Repair, n.found[i].Setup = due.Repair, due.Setup
+			n.found[i].Repair, n.found[i].SQL, n.found[i].Setup = due.Repair, due.SQL, due.Setup
 		}
 	}
 }

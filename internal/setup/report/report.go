@@ -40,26 +40,53 @@ type Finding struct {
 	Err   error            `json:"-"` // that it reports, or nil
 	Setup *repair.Setup    `json:"-"` // Repair is a -setup command
 	Step  repair.SetupStep `json:"-"` // of -setup, which includes Repair
+	SQL   SQLParts         `json:"-"`
+}
+
+// SQLParts says which parts of a finding are SQL.
+type SQLParts int
+
+// The parts.
+const (
+	NoSQL SQLParts = iota
+	RepairOnly
+	RepairAndThen // two statements that cannot be sent as one query
+)
+
+// pasteable returns the finding with all of its SQL in Repair, and with the final semicolon without which psql keeps waiting.
+func (f Finding) pasteable() Finding {
+	if f.SQL == RepairAndThen {
+		f.Repair, f.Then = f.Repair+";\n"+f.Then, ""
+	}
+	if f.SQL != NoSQL {
+		f.Repair = strings.TrimSuffix(f.Repair, ";") + ";"
+	}
+	return f
 }
 
 // Failure returns the finding for an error. If its repair is -setup, the caller must add the command line.
 func Failure(check string, err error, code int) Finding {
 	advice := repair.Explain(err)
-	return Finding{
+	f := Finding{
 		Check: check, Level: Error, Message: advice.Cause, Repair: advice.Repair, Then: advice.Then, Code: code,
 		Err: err, Setup: advice.Setup, Step: advice.Step,
 	}
+	if advice.IsSQL {
+		f.SQL = RepairOnly
+	}
+	return f
 }
 
 // Text writes one line for each finding.
 func (r *Report) Text(w io.Writer) error {
 	for _, f := range r.Checks {
+		f = f.pasteable()
 		line := f.headline()
 		if f.Repair != "" {
 			line += "; repair: " + strings.NewReplacer(";\n", "; ", "\n", "; ").Replace(f.Repair)
 		}
 		if f.Then != "" {
-			line += "; then " + f.Then
+			line = strings.TrimSuffix(line, ";") + "; then " + f.Then
 		}
 		if _, err := fmt.Fprintln(w, line); err != nil {
 			return err
@@ -72,6 +99,7 @@ func (r *Report) Text(w io.Writer) error {
 func (r *Report) Terminal(w io.Writer) error {
 	const indent = "\n             "
 	for _, f := range r.Checks {
+		f = f.pasteable()
 		text := f.headline()
 		if f.Repair != "" {
 			text += "; repair:" + indent + strings.ReplaceAll(f.Repair, "\n", indent)
