@@ -44,6 +44,23 @@ func (s Store) DroppedRows() error {
 // DeleteSQL returns the statement that removes the row of one table.
 func (s Store) DeleteSQL(oid uint32) string { return fmt.Sprint(s.deleteSQL(), oid) }
 
+// DeleteIfDeliveredSQL is DeleteSQL for a table that may have unsent rows, in which case it deletes nothing. It is short enough for
+// an operator to review, and therefore stricter than Delivered: every row after the first gap counts as unsent.
+func (s Store) DeleteIfDeliveredSQL(row *Row, table replication.Name) string {
+	position := "o." + replication.Quote(s.Position)
+	unsent := position + " > least(p.done, p.gap_lo[1] - 1)"
+	switch {
+	case row.Halted != "":
+		unsent = "true"
+	case row.Mode == string(Streams) && !row.Checkpointed: // only the slot records the progress
+		return s.DeleteSQL(row.OID)
+	case row.Migrated:
+		unsent += " OR " + position + "::int8 <@ p.skipped"
+	}
+	return fmt.Sprintf("DELETE FROM %s p WHERE name = %s AND outbox = %d AND NOT EXISTS (SELECT FROM %s o WHERE %s)",
+		s.Table.SQL(), replication.Literal(s.Relay), row.OID, table.SQL(), unsent)
+}
+
 func (s Store) deleteSQL() string {
 	return "DELETE FROM " + s.Table.SQL() + " WHERE name = " + replication.Literal(s.Relay) + " AND outbox = "
 }

@@ -29,6 +29,7 @@ func TestRecipes(t *testing.T) {
 		"Adding an aggregate type":          o.addAggregateType,
 		"Replaying events for one consumer": o.replayForOneConsumer,
 		"Partitioning an existing outbox":   o.partitionOutbox,
+		"Renaming a relay":                  o.renameRelay,
 		"Removing the relay":                o.removeRelay,
 	}
 	local := strings.NewReplacer(
@@ -168,7 +169,11 @@ func (o *production) requireSwapWaitsForDelivery(script string) {
 	if code == 0 || !strings.Contains(output, "statement timeout") {
 		o.t.Fatalf("exit code %d with undelivered rows:\n%s", code, output)
 	}
-	start := block{text: relayCommand + " -web.listen-address 127.0.0.1:0"}
+	o.startRelays(relayCommand)
+}
+
+func (o *production) startRelays(command string) {
+	start := block{text: command + " -web.listen-address 127.0.0.1:0"}
 	o.startRelay(start)
 	o.standby = &proctest.Relay{Proc: o.startProgram(start)}
 	o.standby.Listening(o.t).Await(o.t, 0, "waiting for the replication slot")
@@ -184,6 +189,31 @@ func (o *production) requireSwapRejectsDeadLetters(script string) {
 	o.AwaitDelivery()
 	o.Exec(`DELETE FROM outbox WHERE aggregatetype = $1`, o.AggregateType(invalidType))
 	o.Await(`SELECT NOT bool_or(state ? 'dead') FROM outbox_relay`)
+}
+
+// renameRelay also renames it back, because the next recipe has the default name.
+func (o *production) renameRelay() {
+	there := o.take().text
+	if output, code := o.Shell(there); code == 0 || !strings.Contains(output, "is active") {
+		o.t.Fatalf("exit code %d beside a running relay:\n%s", code, output)
+	}
+	back := strings.NewReplacer("old=", "new=", "new=", "old=").Replace(there)
+	o.StartWriting()
+	for _, step := range []struct{ script, name string }{{there, "shop_relay"}, {back, "outbox_relay"}} {
+		o.standby.Stop(o.t)
+		o.relay.Stop(o.t)
+		o.Await(`SELECT NOT active FROM pg_replication_slots`)
+		o.AwaitWrites()
+		o.MustShell(step.script)
+		command := relayCommand + " -slot.name " + step.name
+		o.MustShell(command + ` -setup -setup.url "$ADMIN_URL"`)
+		o.startRelays(command)
+		o.AwaitDelivery()
+		o.MustShell("outbox-pruner -once -config " + sharedConfig + " -slot.name " + step.name)
+	}
+	if report := o.RequireDelivered(); len(report.Repeated) > 0 {
+		o.t.Errorf("events were sent again: %v", report.Repeated)
+	}
 }
 
 func (o *production) removeRelay() {
@@ -207,6 +237,11 @@ func (o *production) removeRelay() {
 
 	o.standby.Stop(o.t)
 	o.Await(`SELECT NOT active FROM pg_replication_slots`)
+	// The script can be repeated after a failure that follows the drop of the slot.
+	o.Exec(`CREATE VIEW obstacle AS TABLE outbox_relay`)
+	output, _ = o.Shell(o.pending[0].text)
+	requireWords(o.t, output, "view obstacle depends")
+	o.Exec(`DROP VIEW obstacle`)
 	o.next()
 	if left, kept := deployment.Query[string](o.Deployment, remains), deployment.Query[int](o.Deployment, rows); left != ownComment || kept != rowsBefore {
 		o.t.Errorf("%q remains, and the outbox has %d of %d rows", left, kept, rowsBefore)

@@ -27,3 +27,27 @@ func TrackedColumn(ctx context.Context, conn *pgx.Conn, table uint32, defaultNam
 	}
 	return column, nil
 }
+
+// RivalColumns returns, for each table that has one, another column that its stored progress could refer to: the last one that
+// owns a sequence, or "" if a column after position was dropped.
+func RivalColumns(ctx context.Context, conn *pgx.Conn, tables []uint32, position string) (map[uint32]string, error) {
+	rows, err := conn.Query(ctx, `SELECT DISTINCT ON (a.attrelid) a.attrelid, CASE WHEN a.attisdropped THEN '' ELSE a.attname::text END
+		FROM pg_catalog.pg_attribute used JOIN pg_catalog.pg_attribute a ON a.attrelid = used.attrelid AND a.attnum <> used.attnum
+		WHERE used.attrelid = ANY ($1::oid[]) AND used.attname = $2 AND CASE WHEN a.attisdropped THEN a.attnum > used.attnum
+			WHEN a.attrelid = used.attrelid AND (a.atthasdef OR a.attidentity <> '')
+			THEN pg_get_serial_sequence(used.attrelid::regclass::text, a.attname) IS NOT NULL END
+		ORDER BY a.attrelid, a.attisdropped, a.attnum DESC`, tables, position)
+	rivals := map[uint32]string{}
+	if err == nil {
+		var table uint32
+		var column string
+		_, err = pgx.ForEachRow(rows, []any{&table, &column}, func() error {
+			rivals[table] = column
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for other position columns: %w", err)
+	}
+	return rivals, nil
+}

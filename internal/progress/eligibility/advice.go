@@ -66,6 +66,26 @@ func checkTable(c *progress.Config, t *Table, role string) []error {
 	return errs
 }
 
+// cautionIfColumnChanged precedes the problems of a column that was never set up, although its table was. After a change of
+// table.field.position, the missing grant or index is all that keeps the relay from applying the stored positions to that column.
+func cautionIfColumnChanged(ctx context.Context, conn *pgx.Conn, c *progress.Config, t *Table, problems []error) []error {
+	at := slices.IndexFunc(problems, func(err error) bool { return err != nil })
+	if at < 0 || t.Mode == "" || t.Position.Sequence == "" || (t.Position.Readable && t.Position.Indexed) {
+		return problems
+	}
+	tracked, err := dbstate.TrackedColumn(ctx, conn, t.OID, progress.DefaultPosition)
+	if err != nil || tracked == c.Position {
+		return append(problems, err)
+	}
+	remedy := "first follow " + progress.ColumnChangeSteps
+	if tracked != "" {
+		remedy = "set " + repair.Setting("table.field.position", tracked) + " again (see " + progress.ColumnChangeSteps + ")"
+	}
+	problems[at] = fmt.Errorf("if you changed the position column, the stored progress of %s does not fit column %s, and old rows would be "+
+		"sent again, so %s. Otherwise: %w", t, c.Position, remedy, problems[at])
+	return problems
+}
+
 // ReplacementHazard warns about a new outbox that may take the place of another one.
 const ReplacementHazard = "Once it is set up, all of its rows are sent, so any that were copied from an earlier outbox become duplicates, " +
 	"even with exactly-once delivery (see docs/recipes.md#partitioning-an-existing-outbox)"
@@ -124,13 +144,19 @@ func orphanedRow(ctx context.Context, conn *pgx.Conn, c *progress.Config, orphan
 	if len(found) == 0 || found[0].Partition || found[0].Position.Type == "" {
 		return repair.SQL(errors.New(problem+", so its progress row is obsolete"), forget)
 	}
+	store := progress.StoreOf(c)
+	store.Outbox = orphan.OID
+	rows, err := store.LoadSummary(ctx, conn)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
 	name := found[0].Name
 	return &replication.Remedy{
-		Err: errors.New(problem + ", so its new events would not be sent; if it is retired, remove its progress row"),
-		SQL: []string{fmt.Sprintf("%s AND NOT %s", forget,
-			strings.NewReplacer("\n", " ", "\t", "").Replace(progress.StoreOf(c).Undelivered(name.SQL(), orphan.OID, "true")))},
-		Then: "check the result: DELETE 0 means that it has unsent events, so add " + dbstate.Pattern(name) + " to " +
-			repair.Option("table.include.list") + " until they are sent",
+		Err: fmt.Errorf("%s, so its new events would not be sent; add %s to %s, or give a second service its own %s. "+
+			"Only if the table is retired, remove its progress row",
+			problem, dbstate.Pattern(name), repair.Option("table.include.list"), repair.Option("slot.name")),
+		SQL:  []string{store.DeleteIfDeliveredSQL(&rows[0], name)},
+		Then: "check the result: DELETE 0 means that it has unsent events, so keep it in the list until they are sent",
 	}
 }
 

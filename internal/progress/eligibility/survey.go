@@ -62,7 +62,7 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 			}
 			wrong = append(wrong, missing)
 		}
-		wrong = append(wrong, checkTable(c, t, role)...)
+		wrong = append(wrong, cautionIfColumnChanged(ctx, conn, c, t, checkTable(c, t, role))...)
 		if denied == nil && errors.Join(wrong...) == nil {
 			survey.Ready = append(survey.Ready, t)
 		}

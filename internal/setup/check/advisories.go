@@ -20,7 +20,8 @@ import (
 // advisories reports what would not stop the relay, but may surprise its operator.
 func (n *notes) advisories(ctx context.Context) {
 	err := pgsession.WithConn(ctx, n.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		return errors.Join(n.abandonedSlot(ctx), n.progressTable(ctx, conn), n.trackedTables(ctx, conn), n.outboxTables(ctx, conn))
+		return errors.Join(n.abandonedSlot(ctx), n.changedPosition(ctx, conn), n.progressTable(ctx, conn),
+			n.trackedTables(ctx, conn), n.outboxTables(ctx, conn))
 	})
 	if err != nil && n.verdict.Failure() == nil { // otherwise the cause is already reported
 		n.warn("advisories", "", "some checks could not run: %v", err)
@@ -84,8 +85,9 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	if n.Mode == polling.Polls && len(rows) > 0 && !rows[0].Migrated {
-		n.warn("progress", repair.WithLockTimeout(progress.MigrationSQL(store.Table)), "%s was created by an earlier release; it works, but needs more columns "+
-			"to detect every late row and reused position across restarts. The migration is safe while relays run", store.Table)
+		n.warnAbout("progress", repair.SQL(fmt.Errorf("%s was created by an earlier release; it works, but needs more columns "+
+			"to detect every late row and reused position across restarts. The migration is safe while relays run", store.Table),
+			repair.WithLockTimeout(progress.MigrationSQL(store.Table))))
 	}
 	for _, row := range rows {
 		t, err := cursor.Describe(ctx, conn, store.Position, row.OID)

@@ -28,7 +28,8 @@ func FindUnsent(ctx context.Context, c Config) (Unsent, error) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(tables.overlooked(ctx, conn, selection), headers.headers(ctx, conn, selection.Selected))
+		return errors.Join(tables.overlooked(ctx, conn, selection), headers.headers(ctx, conn, selection.Selected),
+			tables.changedPosition(ctx, conn))
 	})
 	return Unsent{Tables: tables.warnings(), Headers: headers.warnings()}, err
 }

@@ -200,7 +200,7 @@ func (p *planner) track(step *Step, t *table) {
 	}
 	if !t.isNew() && !t.hasPosition() {
 		step.add(AddColumn, "add the column "+p.Script.Position+" to "+t.String())
-		p.warnAboutColumn(t)
+		p.warn("column %s is to be added to %s; %s", p.Script.Position, t, repair.ColumnHazard)
 	}
 	// Numbering the rows of a large table would block its writers for too long.
 	start := ddl.Start{FirstIf: p.firstStartSQL(), Adopt: p.joins(t) && (t.hasPosition() || !t.large)}
@@ -218,14 +218,6 @@ func (p *planner) track(step *Step, t *table) {
 		p.warnAboutReplacement(t)
 	}
 	step.add(Track, text, p.Script.Track(t.Name, start))
-}
-
-func (p *planner) warnAboutColumn(t *table) {
-	text := "column " + p.Script.Position + " is to be added to " + t.String() + "; " + repair.ColumnHazard
-	if column := commonCandidate(p.wanted); column != "" && len(p.rows) == 0 {
-		text += ". To use an existing column instead, set table.field.position=" + column
-	}
-	p.warn("%s", text)
 }
 
 // joins reports whether a table came after the relay's setup, so that none of its rows can have been sent.
