@@ -203,7 +203,7 @@ type Remedy = repair.Problem
 // GiveUpTransaction tells a person how to get past a transaction: the server skips one whose commit record starts before
 // the confirmed position.
 func GiveUpTransaction(slot string, commit pglogrepl.LSN) string {
-	return fmt.Sprintf("move the slot past the whole transaction: stop all relays and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
+	return fmt.Sprintf("move the slot past the whole transaction, which skips its events: stop all relays and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
 }
 
 // lastResort adds to err the statement that skips the transaction that is being read.

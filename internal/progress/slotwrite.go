@@ -72,14 +72,9 @@ func (s Store) BeginSnapshot(ctx context.Context, conn *pgx.Conn) error {
 	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = coalesce(state, '{}') || '{"snapshot_unfinished": true}' WHERE `+s.slotRowsSQL())
 }
 
-// EndSnapshotSQL clears SlotRecord.SnapshotUnfinished.
-func (s Store) EndSnapshotSQL() string {
-	return `UPDATE ` + s.Table.SQL() + ` SET state = state - 'snapshot_unfinished' WHERE ` + s.slotRowsSQL()
-}
-
-// EndSnapshot executes EndSnapshotSQL.
+// EndSnapshot clears SlotRecord.SnapshotUnfinished.
 func (s Store) EndSnapshot(ctx context.Context, conn *pgx.Conn) error {
-	return s.exec(ctx, conn, s.EndSnapshotSQL())
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = state - 'snapshot_unfinished' WHERE `+s.slotRowsSQL())
 }
 
 func (s Store) exec(ctx context.Context, conn *pgx.Conn, sql string) error {

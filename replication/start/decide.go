@@ -118,7 +118,8 @@ func (j *judge) slot() {
 	name, s := j.cfg.Slot, j.Slot
 	if j.unfinishedSnapshot() && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
 		j.note("slot", true, &replication.Remedy{Start: repair.With("snapshot.mode", "initial").String(), Err: replication.Configuration.Problem("snapshot_unfinished",
-			"the snapshot for replication slot %q was not finished. To abandon it and skip its remaining rows, run:\n%sOtherwise it must be repeated", name, j.abandonSnapshotSQL())})
+			"the snapshot for replication slot %q was not finished. It must be repeated, which sends its rows again "+
+				"(see docs/design/setup.md#an-unfinished-snapshot)", name)})
 	}
 	switch {
 	case s == nil:
@@ -190,9 +191,7 @@ func (j *judge) mayMakeSlot() error {
 	first := j.record.Limit == 0 && (j.record.FirstStart || j.Publication == nil && !j.restored ||
 		j.Publication != nil && j.Publication.Comment == commentNoSlot)
 	if j.Marker == nil && j.cfg.Snapshot != WhenNeeded && (j.memory.HadSlot || !first && !j.cfg.CreateSlot) {
-		return j.sendAgain("slot_missing", "replication slot %q does not exist. If this is the first start, add %s. "+
-			"Otherwise the slot was dropped, or lost in a failover or restore, and events may be missing in Kafka",
-			j.cfg.Slot, repair.Setting("slot.create", "true"))
+		return j.missingSlot()
 	}
 	need := 1
 	if j.cfg.Snapshot.wanted() {

@@ -42,6 +42,7 @@ type Facts struct {
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
 
 	record     progress.SlotRecord  // read only by a Session
+	peers      progress.Peers       // read only by a Session, and only if the slot is missing
 	scope      *dbstate.Publication // Publication with its tables
 	restored   bool                 // an outbox has rows and was set up for this relay; read only by a Session
 	numbered   bool                 // a snapshot sorts every outbox by its position; Watch does not read it

@@ -30,7 +30,7 @@ func preventInvalidation(reason string) string {
 // last: written before the new slot exists, they could be lost again.
 //
 // The time bound is offered and never filled in, because a wrong one would skip events.
-func (j *judge) sendAgain(reason, format string, args ...any) error {
+func (j *judge) sendAgain(reason, format string, args ...any) *repair.Problem {
 	text := fmt.Sprintf(format, args...)
 	if micros := j.memory.Position.Last.Time; micros != 0 {
 		postgresEpoch := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
@@ -63,7 +63,8 @@ func (j *judge) sendAgain(reason, format string, args ...any) error {
 		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner", text),
 		SQL:   grants,
 		Start: options.String(),
-		Then:  "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted",
+		Then: "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted " +
+			"(see docs/recovery.md#without-recovery)",
 	}
 }
 

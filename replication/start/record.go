@@ -29,6 +29,9 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	f.record, err = s.cfg.store().LoadSlotRecord(ctx, s.sql)
+	if err == nil {
+		err = s.readPeers(ctx, f)
+	}
 	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !s.sql.IsClosed() {
 		return nil
 	}
@@ -49,9 +52,11 @@ func (j *judge) replaced() bool {
 }
 
 func (j *judge) replacedSlot() error {
-	return j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
-		"so events may be missing in Kafka. If nothing is missing, as after pg_upgrade or a rollback to an older release, accept the slot with %s",
-		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit, j.cfg.store().ForgetLimitSQL())
+	remedy := j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
+		"so events may be missing in Kafka", j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
+	remedy.Then += ". Only if nothing is missing, as after pg_upgrade or a rollback to an older release, accept the slot with " +
+		j.cfg.store().ForgetLimitSQL() + ";"
+	return remedy
 }
 
 // resends reports the command of a manual recovery. It must send its rows even if a slot manager
@@ -78,20 +83,6 @@ func (j *judge) unfinishedSnapshot() bool {
 
 func (f *Facts) commentIs(cfg *Config, suffix string) bool {
 	return f.Publication != nil && f.Publication.Comment == commentSlot+cfg.Slot+suffix
-}
-
-// abandonSnapshotSQL removes every record of an unfinished snapshot.
-func (j *judge) abandonSnapshotSQL() (sql string) {
-	if j.Marker != nil {
-		sql += fmt.Sprintf("\tSELECT pg_drop_replication_slot(%s);\n", replication.Literal(MarkerName(j.cfg.Slot)))
-	}
-	if j.record.SnapshotUnfinished {
-		sql += "\t" + j.cfg.store().EndSnapshotSQL() + ";\n"
-	}
-	if j.commentIs(j.cfg, commentSnapshot) {
-		sql += "\t" + commentSQL(j.cfg.Publication, commentSlot+j.cfg.Slot) + ";\n"
-	}
-	return sql
 }
 
 // recordSnapshot uses the progress table, or else the publication's comment if that is the relay's.

@@ -187,7 +187,7 @@ func TestSlotIsNotMadeAgain(t *testing.T) {
 	session.Close()
 	dropSlot(t, db)
 	_, err = open(t, cfg)
-	wantProblem(t, err, replication.Human, "slot_missing", "-slot.create")
+	wantProblem(t, err, replication.Human, "slot_missing", "-snapshot.mode when_needed")
 
 	cfg.CreateSlot = true
 	_, err = openAgain(t, cfg, memory)

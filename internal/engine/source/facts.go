@@ -3,6 +3,8 @@ package source
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -146,6 +148,11 @@ func (s *Settings) readTables(ctx context.Context, state State, purpose Purpose)
 		}
 		t.Ready, t.Problems = len(found.Ready), found.Problems
 		t.Unready = len(found.ProblemsOf) - t.Ready
+		if state.Recorded == polling.NoMode && t.Problems != nil {
+			if err := s.explainRename(ctx, conn, t, slices.Collect(maps.Keys(found.ProblemsOf))); err != nil {
+				return err
+			}
+		}
 		if t.Ready > 0 && state.involvesPolling() {
 			t.Halted = progress.StoreOf(s.Polling).CheckHalted(ctx, conn, purpose == ForCheck)
 		}

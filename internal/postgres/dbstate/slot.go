@@ -69,6 +69,9 @@ func (s *Slot) Ahead(end pglogrepl.LSN) bool { return pglogrepl.LSN(s.ConfirmedF
 const OtherPluginAdvice = "To replace a Debezium connector, create the new slot while the connector still runs, " +
 	"or the events in between are lost; see docs/migrating-from-debezium.md#a-connector-that-uses-decoderbufs"
 
+// RenameRecipe has the steps that change slot.name without skipping events.
+const RenameRecipe = "docs/recipes.md#renaming-a-relay"
+
 // Mismatch returns why no relay of this database can have read from the slot, with a reason for metrics, or nil.
 func (s *Slot) Mismatch(name, database string) (reason string, err error) {
 	another := "; choose another with " + repair.Option("slot.name")
@@ -77,7 +80,8 @@ func (s *Slot) Mismatch(name, database string) (reason string, err error) {
 		return "slot_type", fmt.Errorf("replication slot %q is %s, not logical%s", name, s.Type, another)
 	case s.Database != database:
 		return "slot_database", fmt.Errorf("replication slot %q belongs to database %q, not %q%s: "+
-			"slot names are unique across all databases of a server", name, s.Database, database, another)
+			"slot names are unique across all databases of a server. If this relay is already set up, follow %s",
+			name, s.Database, database, another, RenameRecipe)
 	case s.Plugin != "pgoutput" && s.ConfirmedFlushLSN != 0: // one that is being created has none yet
 		return "slot_plugin", fmt.Errorf("replication slot %q uses output plugin %q, not pgoutput%s. %s", name, s.Plugin, another, OtherPluginAdvice)
 	}

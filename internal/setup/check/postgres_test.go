@@ -62,7 +62,7 @@ var brokenDatabases = []broken{
 	{name: "slot missing, by a role without SELECT", options: func(r *rig) { r.config.Replication.CreateSlot = false },
 		check: "postgresql.slot", level: check.Error, code: 3, message: "no permission to read", repair: "GRANT SELECT"},
 	{name: "slot missing", sql: "GRANT SELECT ON outbox TO ROLE", options: func(r *rig) { r.config.Replication.CreateSlot = false },
-		check: "postgresql.slot", level: check.Error, code: 3, message: "-slot.create", repair: "-snapshot.mode when_needed"},
+		check: "postgresql.slot", level: check.Error, code: 3, message: "does not exist", repair: "-snapshot.mode when_needed"},
 	{name: "slot to be made", check: "postgresql.slot", level: check.OK, message: "the relay would create it"},
 	{name: "slot of another plugin", sql: "SELECT pg_create_logical_replication_slot('SLOT', 'test_decoding')", check: "postgresql.slot", level: check.Error, code: 2, message: `"test_decoding", not pgoutput; choose another with -slot.name`},
 	{name: "slot that is ready", sql: "SELECT pg_create_logical_replication_slot('SLOT', 'pgoutput')", check: "postgresql.slot", level: check.OK, message: "is confirmed to"},

@@ -70,7 +70,8 @@ func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Rela
 	firstSetup := trial.dueSetup() != nil && trial.facts != nil && trial.facts.Publication == nil // it allows the first slot
 	if trial.needsSlotCreate() && !n.Replication.CreateSlot && !firstSetup {
 		changes = append(changes, Option{Name: "slot.create", Value: "true"})
-		remarks = append(remarks, "-slot.create is for the first start only, and existing rows are not sent without -snapshot.mode initial")
+		remarks = append(remarks, "-slot.create is only for an outbox that no relay or connector has read before, "+
+			"and existing rows are not sent without -snapshot.mode initial")
 	}
 	for _, f := range trial.found {
 		if f.Level == Error {
@@ -103,7 +104,7 @@ func (n *notes) withProposal(columns router.Options, pattern string) (_ *Config,
 // needsSlotCreate reports whether the slot is missing and nothing shows that there ever was one.
 func (n *notes) needsSlotCreate() bool {
 	f := n.facts
-	return f != nil && f.Slot == nil && (f.Publication == nil || f.Publication.Comment == "")
+	return f != nil && f.Slot == nil && !n.state.SlotRecorded && (f.Publication == nil || f.Publication.Comment == "")
 }
 
 // optionsWith returns the current command line's options with changes applied.
