@@ -70,6 +70,7 @@ func (s *Settings) Provision() (*provision.Config, error) {
 		AddPosition:    r.Mode == polling.Polls || r.Recover,
 		NoRecovery: !r.Recover && s.Set.Source("slot.recover").Kind != options.Default ||
 			r.Replication.Messages.Enabled() || r.Replication.Snapshot == start.WhenNeeded || r.DropSlotOnStop,
+		CreatesSlot:  r.Replication.CreateSlot || r.DropSlotOnStop || r.Replication.Snapshot == start.WhenNeeded,
 		Relay:        provision.Role{Name: s.Database.Role()},
 		Pruner:       provision.Role{Name: pruner.Role()},
 		Applications: s.Setup.applications,
@@ -176,7 +177,8 @@ func (s *Settings) Administrator() (*pgx.ConnConfig, error) {
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "database.url", option))
 	}
 	if admin.Database = cmp.Or(admin.Database, relay.Database); relay.Database != "" && admin.Database != relay.Database {
-		return nil, fmt.Errorf("%s: names database %q, but the relay uses %q; if that is a pooler's alias, add %s with the real name",
+		return nil, fmt.Errorf("%s: names database %q, but the relay uses %q; correct the database in that URL. "+
+			"Only if the relay uses a pooler's alias, add %s with the real name",
 			option, admin.Database, relay.Database, repair.Option("database.dbname"))
 	}
 	return admin, nil

@@ -29,6 +29,8 @@ type Config struct {
 	AddPosition bool
 	// NoRecovery means that the options rule out slot recovery.
 	NoRecovery bool
+	// CreatesSlot means that slot.create or snapshot.mode lets the relay create a missing slot at any start.
+	CreatesSlot bool
 
 	Relay        Role
 	Pruner       Role // the same as Relay, unless the pruner has its own

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -18,12 +19,14 @@ type neighborFacts struct {
 	unselected      []neighbor
 	trackedByOthers map[uint32]string // the relays with other names, by outbox
 	otherSlots      []string          // logical slots of this database
+	peers           progress.Peers
 
 	// The rest matters only for the tables that the setup creates.
 	widePublications []widePublication
 	defaultWriters   map[string][]string // by schema, or "" for all: the roles that default privileges let write a new table
 	managers         map[string]string   // by schema, or "" for a new one: who manages it, if that role could not alter a new table
 	administrator    string
+	ownerGrants      ownerGrants
 }
 
 // neighbor is a table that the options do not select.
@@ -43,13 +46,18 @@ type widePublication struct {
 
 func (f *Facts) readNeighbors(ctx context.Context, conn *pgx.Conn, c *Config) error {
 	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
-		f.readUnselected, f.readWidePublications, f.readDefaultWriters, f.readManagers,
+		f.readUnselected, f.readWidePublications, f.readDefaultWriters, f.readManagers, f.readOwnerGrants, f.readPeers,
 	} {
 		if err := read(ctx, conn, c); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (f *Facts) readPeers(ctx context.Context, conn *pgx.Conn, c *Config) (err error) {
+	f.peers, err = progress.Store{Table: c.Script.Progress, Relay: c.Script.Name}.ReadPeers(ctx, conn, oidsOf(f.outboxes))
+	return err
 }
 
 func (f *Facts) readUnselected(ctx context.Context, conn *pgx.Conn, c *Config) error {

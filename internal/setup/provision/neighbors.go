@@ -17,7 +17,7 @@ func (p *planner) checkNamesAreFree() error {
 	if p.offline {
 		return nil
 	}
-	return cmp.Or(p.checkRelayName(), p.checkPublicationName(), p.checkSlotHasPublication())
+	return cmp.Or(p.checkRelayName(), p.checkPublicationName(), p.checkSharedPublication(), p.checkSlotHasPublication())
 }
 
 // checkRelayName rejects the name of a relay that reads only other tables.
@@ -36,9 +36,8 @@ func (p *planner) checkRelayName() error {
 		case hasRow && (t.Partition || p.wasSelected(&t.Table)):
 			return nil
 		case hasRow:
-			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to %s; "+
-				"if the table is retired and its events are sent, remove its progress row with %s",
-				name, t.Name, advice, repair.Option("table.include.list"), progress.Store{Table: p.Script.Progress, Relay: name}.DeleteSQL(t.OID))
+			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to %s "+
+				"(see docs/polling.md#changing-or-replacing-the-table)", name, t.Name, advice, repair.Option("table.include.list"))
 		case p.slotRow != nil && t.publishedAny && t.HasMark(name):
 			return fmt.Errorf("slot.name %q belongs to the relay of %s; %s. If this is that relay, add the table to %s, "+
 				"or remove it from the publication", name, t.Name, advice, repair.Option("table.include.list"))
@@ -84,6 +83,39 @@ func (p *planner) checkPublicationName() error {
 		}
 	}
 	return nil
+}
+
+// checkSharedPublication rejects a new relay whose first start another reader's publication makes unprovable. Its setup would fail
+// anyway, but would leave progress rows that deny the first start even after the name is corrected.
+func (p *planner) checkSharedPublication() error {
+	if !p.streams() || p.publication == nil || p.CreatesSlot || !p.isUnknown() || p.isFirstStart() || p.publication.Comment == dbstate.CommentNoSlot {
+		return nil
+	}
+	problem := fmt.Sprintf("publication %q already exists without replication slot %q", p.Script.Publication, p.Script.Name)
+	switch {
+	case p.peers.HasOthers():
+		return p.peers.Explain(problem, progress.OwnPublicationAdvice())
+	case len(p.otherSlots) > 0:
+		// The slot may be that of an unrelated program, so its name is not offered for copying.
+		return fmt.Errorf("%s, and may belong to the reader of slot %s. To take over from that reader, set %s to its slot. For a second relay, %s "+
+			"(see docs/design/setup.md#a-publication-without-its-slot)",
+			problem, strings.Join(p.otherSlots, " or "), repair.Option("slot.name"), progress.OwnPublicationAdvice())
+	}
+	return nil
+}
+
+// isUnknown reports that the database has no trace of a relay with this name. The publication must exist.
+func (p *planner) isUnknown() bool {
+	slot, _ := p.publication.Slot()
+	return p.rows != nil && !p.hasProgress() && p.slot.State == dbstate.SlotMissing && slot != p.Script.Name &&
+		!slices.ContainsFunc(p.outboxes, func(t *table) bool { return t.HasMark(p.Script.Name) })
+}
+
+// warnAboutRename applies from the setup until the first start, after which the waiting events have been skipped.
+func (p *planner) warnAboutRename() {
+	if p.peers.IsSetUp() && p.peers.MayBeRenamed() && p.slot.State == dbstate.SlotMissing {
+		p.warn("%v", p.peers.Explain("relay "+p.Script.Name+" will start as a new relay", "ignore this warning"))
+	}
 }
 
 // otherRelayOf returns the name of another relay that was set up for a table, or "".
@@ -150,28 +182,5 @@ func (p *planner) warnAboutWriters() {
 	if tables != nil {
 		p.warn("default privileges also let %s write %s; revoke that from any role that must not add events or change the relay's progress",
 			strings.Join(distinct(writers), ", "), joinNames(tables))
-	}
-}
-
-func (p *planner) warnAboutOwner() {
-	var managers, statements []string
-	for _, name := range p.createdTables {
-		manager := p.managers[name.Schema]
-		if !p.schemas[name.Schema] {
-			manager = p.managers[""]
-		}
-		if manager == "" {
-			continue
-		}
-		managers = append(managers, manager)
-		schema := "ALTER SCHEMA " + replication.Quote(name.Schema) + " OWNER TO " + replication.Quote(manager)
-		if !p.schemas[name.Schema] && !slices.Contains(statements, schema) {
-			statements = append(statements, schema)
-		}
-		statements = append(statements, "ALTER TABLE "+name.SQL()+" OWNER TO "+replication.Quote(manager))
-	}
-	if managers != nil {
-		p.warn("the new tables belong to %s, so the migrations and dumps of %s cannot use them. To change that: %s",
-			p.administrator, strings.Join(distinct(managers), " and "), repair.WithLockTimeout(strings.Join(statements, "; ")))
 	}
 }

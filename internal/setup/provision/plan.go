@@ -148,6 +148,7 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	}
 	p.checkProgressAccess()
 	p.warnAboutNewTables()
+	p.warnAboutRename()
 	p.suggestSelectGrants()
 	p.describeResult()
 	p.plan.Locked, p.plan.PrunerHasRun = p.locked, p.prunerHasRun
@@ -285,7 +286,12 @@ func (p *planner) describeResult() {
 	if !p.streams() {
 		return
 	}
-	if p.slot.State != dbstate.SlotUsable && !p.first {
+	switch {
+	case p.slot.State == dbstate.SlotUsable || p.first:
+	case p.slot.State == dbstate.SlotMissing && p.CreatesSlot:
+		p.warn("replication slot %q is missing, and the options let the relay create it. Unless it has a checkpoint or takes a snapshot, "+
+			"the events written before its start are not sent", p.Script.Name)
+	default:
 		p.warn("replication slot %q is %s, and the relay may have run before. The setup does not replace a slot: "+
 			"the relay recovers the events if it has a checkpoint, and otherwise exits with code 3 and says what to do", p.Script.Name, p.slot.State)
 	}

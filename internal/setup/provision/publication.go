@@ -62,14 +62,9 @@ func (p *planner) checkSlotHasPublication() error {
 			return nil
 		}
 	}
-	return &repair.Problem{
-		Err: fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one. "+
-			"To take the slot over, set %s to the one that it was read through; if it is another program's, set %s. "+
-			"If the publication was dropped, stop the relay",
-			p.Script.Name, p.Script.Publication, repair.Option("publication.name"), repair.Option("slot.name")),
-		SQL:  []string{"SELECT pg_drop_replication_slot(" + replication.Literal(p.Script.Name) + ")"},
-		Then: repair.RunSetup() + " again, which says how to resend the events",
-	}
+	return fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one. "+
+		"To take the slot over, set %s to the one that it was read through. If that was dropped, or the slot is another program's, "+
+		"see docs/design/setup.md#a-slot-without-its-publication", p.Script.Name, p.Script.Publication, repair.Option("publication.name"))
 }
 
 // planPublication comes after the progress rows: a setup that had created
