@@ -5,6 +5,8 @@
 //  2. -check predicts whether the relay starts, with the same exit code and cause. So does the pruner's -check.
 //  3. The printed repairs, executed as printed, reach a working relay in at most three rounds. Every committed event
 //     then arrives, unless a message said that it would not.
+//  4. After an ordinary mistake, the first remedy of each message delivers every waiting event, and replays no history
+//     unless a message said so. The tests named TestAdvice check that, as an administrator who is no superuser.
 //
 // To run more generated states, or one again:
 //

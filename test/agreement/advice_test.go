@@ -1,0 +1,370 @@
+package agreement_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+const (
+	numberedOutbox = plainOutbox + "; " + identity
+	recovery       = "slot.recover=true"
+	newName        = "slot.name=$db_new"
+	ownPublication = "publication.name=own"
+	positionIsID   = "table.field.position=id"
+	otherColumn    = "does not fit column"
+	snapshotWarns  = "A snapshot resends the rows"
+)
+
+// mistake leads to advice that can skip, delete or replay events.
+type mistake struct {
+	name    string
+	sql     string
+	options []string
+	// commit makes the mistake. Afterwards, the operator starts the relay and follows its errors.
+	commit func(*follower)
+	// replays is the phrase with which a message announces that old events will be sent.
+	replays string
+}
+
+// followAll requires that every waiting event arrives, and that no history is replayed unannounced.
+func followAll(t *testing.T, mistakes []mistake) {
+	var group errgroup.Group
+	group.SetLimit(6)
+	for _, m := range mistakes {
+		group.Go(func() error {
+			t.Run(m.name, func(t *testing.T) {
+				f := newFollower(t, m.sql, m.options)
+				m.commit(f)
+				f.start()
+				f.requireOnlyWaitingEvents(m.replays)
+			})
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAdviceAfterARename(t *testing.T) {
+	rename := func(f *follower) {
+		f.leaveEventsWaiting()
+		f.configure(newName)
+	}
+	heedWarning := func(f *follower) {
+		rename(f)
+		f.configure(ownPublication)
+		out := f.requireSetup(0)
+		f.takeFirstRemedy(out)
+		f.takeFirstRemedy(out) // pasting it twice must not delete the checkpoint
+	}
+	byRecipe := func(f *follower) {
+		rename(f)
+		for range 2 {
+			f.followPage("recipes.md", "Renaming a relay", "old=outbox_relay", "old=$db", "new=shop_relay", "new=$db_new")
+		}
+		f.requireSetup(0)
+		f.require(`SELECT NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '$db')`)
+	}
+	followAll(t, []mistake{
+		{name: "slot of another database", sql: numberedOutbox, commit: func(f *follower) {
+			f.requireSetup(0)
+			pgtest.CreateDB(f.t, f.db.Server).Exec(f.t, f.names.Replace(createSlot))
+			f.stopRelay(f.start())
+			f.writeSome()
+			f.configure(newName)
+		}},
+		{name: "before the first start", sql: numberedOutbox, commit: func(f *follower) {
+			f.requireSetup(0)
+			f.writeSome()
+			f.configure(newName)
+		}},
+		{name: "streaming", sql: numberedOutbox, commit: rename},
+		{name: "explicit recovery", sql: plainOutbox, options: []string{recovery}, commit: rename},
+		{name: "polling", sql: plainOutbox, options: []string{polling}, commit: rename},
+		{name: "no position", sql: plainOutbox, commit: rename},
+		{name: "no position and no slot", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {
+			rename(f)
+			f.exec(dropSlot)
+		}},
+		{name: "both names", sql: numberedOutbox, commit: func(f *follower) {
+			rename(f)
+			f.configure(ownPublication)
+		}},
+		{name: "check first", sql: numberedOutbox, commit: func(f *follower) {
+			rename(f)
+			prediction := f.check("outbox-relay", f.args...)
+			f.repair(prediction.errors())
+		}},
+		{name: "setup first", sql: numberedOutbox, commit: func(f *follower) {
+			rename(f)
+			f.takeFirstRemedy(f.requireRejection())
+			f.requireSetup(0)
+		}},
+		{name: "setup with both names", sql: numberedOutbox, commit: heedWarning},
+		{name: "setup for polling", sql: plainOutbox, options: []string{polling}, commit: heedWarning},
+		{name: "pruner first", sql: numberedOutbox, commit: func(f *follower) {
+			rename(f)
+			f.find(f.prune().cause, "no rows are deleted")
+		}},
+		{name: "recipe", sql: numberedOutbox, commit: byRecipe},
+		{name: "recipe for polling", sql: plainOutbox, options: []string{polling}, commit: byRecipe},
+		{name: "recipe without a position", sql: plainOutbox, commit: byRecipe},
+	})
+}
+
+func TestAdviceForASecondRelay(t *testing.T) {
+	followAll(t, []mistake{
+		{name: "shared publication", sql: numberedOutbox, commit: func(f *follower) {
+			first := f.runRelay()
+			f.configure(newName)
+			for _, message := range []string{f.requireRejection(), f.requireFailure()} {
+				f.find(message, "-publication.name")
+				f.forbid(message, "UPDATE")
+				f.forbid(message, "-slot.create")
+			}
+			f.configure(ownPublication)
+			f.forbid(f.requireSetup(0), "renamed")
+			f.stopRelay(first)
+			f.writeSome()
+		}},
+		{name: "shared publication of a stopped relay", sql: numberedOutbox, commit: func(f *follower) {
+			f.stopRelay(f.runRelay())
+			f.configure(newName)
+			f.find(f.requireRejection(), "second relay must not .*-publication.name")
+			f.configure(ownPublication)
+			f.requireSetup(0)
+			f.writeSome()
+		}},
+		{name: "shared publication and a slot of its own", sql: numberedOutbox, commit: func(f *follower) {
+			f.stopRelay(f.runRelay())
+			f.configure(newName)
+			f.paste(`SELECT pg_create_logical_replication_slot('$db_new', 'pgoutput')`)
+			f.requireSetup(0)
+			f.writeSome()
+		}},
+		{name: "shared publication and slot.create", sql: numberedOutbox, commit: func(f *follower) {
+			f.stopRelay(f.runRelay())
+			f.configure(newName, "slot.create=true")
+			f.find(f.requireSetup(0), "before its start are not sent")
+		}},
+		{name: "shared publication in a migration", sql: numberedOutbox, commit: func(f *follower) {
+			f.stopRelay(f.runRelay())
+			f.configure(newName)
+			migrate(f.world)
+			f.writeSome()
+			f.paste(f.find(f.requireFailure(), `second relay.* (UPDATE .*?;)`))
+		}},
+		{name: "shared name", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.configure("table.include.list=billing.outbox")
+			f.forbid(f.requireRejection(), "DELETE")
+			f.configure("table.include.list=public.outbox")
+		}},
+	})
+}
+
+func TestAdviceAboutThePositionColumn(t *testing.T) {
+	heedWarning := func(f *follower) {
+		out, _ := f.setup("$owner")
+		f.takeFirstRemedy(f.find(out, otherColumn+".*"))
+	}
+	var mistakes []mistake
+	for name, commit := range map[string]func(*follower){
+		"first setup": func(f *follower) {
+			f.forbid(f.requireSetup(0), "table.field.position")
+			f.writeSome()
+			f.forbid(f.requireSetup(0), otherColumn)
+		},
+		"changed before the first start": func(f *follower) {
+			f.requireSetup(0)
+			f.writeSome()
+			f.configure(positionIsID)
+			heedWarning(f)
+		},
+		"changed later": func(f *follower) {
+			f.leaveEventsWaiting()
+			f.configure(positionIsID)
+			f.find(f.check("outbox-relay", f.args...).output, otherColumn)
+			heedWarning(f)
+		},
+		"changed without a setup": func(f *follower) {
+			f.requireSetup(0)
+			f.writeSome()
+			f.configure(positionIsID)
+		},
+		"changed to a column that a migration has added": func(f *follower) {
+			f.configure(positionIsID)
+			f.leaveEventsWaiting()
+			f.paste(identity + " (START 100)")
+			f.configure("table.field.position=position")
+			heedWarning(f)
+		},
+		"dropped": func(f *follower) {
+			f.leaveEventsWaiting()
+			f.paste(`ALTER TABLE outbox DROP position`)
+			f.configure(positionIsID)
+			out, _ := f.setup("$owner")
+			f.find(out, "design/setup.md#changing-the-position-column")
+			f.followPage("design/setup.md", "Changing the position column", "relay=outbox_relay", "relay=$db", "last=500", fmt.Sprint("last=", f.past))
+			f.requireSetup(0)
+			f.start().Stop(f.t)
+			f.forbid(f.requireSetup(0), otherColumn)
+		},
+		"chosen from the start": func(f *follower) {
+			f.paste(identity)
+			f.configure(positionIsID)
+			f.leaveEventsWaiting()
+			f.requireSetup(0)
+			f.forbid(f.printed.String(), otherColumn)
+		},
+		"changed to a new column": func(f *follower) {
+			f.configure(positionIsID)
+			f.leaveEventsWaiting()
+			f.configure("table.field.position=position")
+			steps := f.requireRejection()
+			f.paste(f.find(steps, `DELETE FROM .*;`))
+			f.requireSetup(0)
+			if out, code := f.relayCommand("-resend", "id > "+f.find(steps, `is above (\d+)`), "-resend.confirm"); code != 0 {
+				f.t.Fatal(out)
+			}
+		},
+	} {
+		for _, mode := range []string{polling, recovery} {
+			mistakes = append(mistakes, mistake{name: name + " with " + mode, sql: serialIDOutbox, options: []string{mode}, commit: commit})
+		}
+	}
+	followAll(t, mistakes)
+}
+
+func TestAdviceAboutSlots(t *testing.T) {
+	const connector = plainOutbox + `; CREATE PUBLICATION dbz_publication FOR TABLE outbox`
+	const itsPublication = "publication.name=dbz_publication"
+	interruptSnapshot := func(f *follower) {
+		f.leaveEventsWaiting()
+		f.exec(`SELECT pg_create_logical_replication_slot('$db_snapshot', 'pgoutput')`)
+	}
+	followAll(t, []mistake{
+		{name: "lost", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.exec(dropSlot)
+		}},
+		{name: "lost, and options that do not fit", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.exec(dropSlot, `ALTER TABLE outbox RENAME aggregateid TO aggregate_id`)
+			f.forbid(f.find(f.check("outbox-relay", f.args...).output, `"repair": "outbox-relay .*aggregate_id.*`), "-slot.create")
+			f.exec(`ALTER TABLE outbox RENAME aggregate_id TO aggregateid`)
+		}},
+		{name: "advanced", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.exec(advanceSlot)
+			f.find(f.requireFailure(), `(?s)when_needed.*accept the slot`)
+		}},
+		{name: "first start with an existing publication", sql: numberedOutbox + "; " + publication, commit: func(f *follower) {
+			f.requireSetup(2)
+			f.writeSome()
+			f.paste(f.find(f.requireFailure(), `first start.* (UPDATE .*?;)`))
+		}},
+		{name: "takeover without the slot's name", sql: connector, options: []string{itsPublication, newName}, commit: func(f *follower) {
+			f.exec(createSlot)
+			f.writeSome()
+			f.configure("slot.name=" + f.find(f.requireRejection(), `reader of slot (\w+)`))
+			f.requireSetup(0)
+		}},
+		{name: "takeover without the publication's name", sql: connector, commit: func(f *follower) {
+			f.exec(createSlot)
+			f.writeSome()
+			f.forbid(f.requireRejection(), "pg_drop_replication_slot")
+			f.configure(itsPublication)
+			f.requireSetup(0)
+		}},
+		{name: "dropped publication", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.paste(`DROP PUBLICATION outbox_relay`)
+			f.writeSome()
+			f.find(f.requireRejection(), "design/setup.md#a-slot-without-its-publication")
+			f.followPage("design/setup.md", "A slot without its publication", "'outbox_relay'", "'$db'")
+			f.takeFirstRemedy(f.requireSetup(2))
+		}},
+		{name: "left over after a switch to polling", sql: numberedOutbox, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.configure(polling)
+			f.forbid(f.check("outbox-relay", f.args...).output, "pg_drop_replication_slot")
+			running := f.start()
+			f.await(`SELECT mode = 'polling' FROM outbox_relay`)
+			running.Stop(f.t)
+			f.awaitIdleSlot()
+			f.writeSome()
+			f.paste(f.find(f.check("outbox-relay", f.args...).output, `SELECT pg_drop_replication_slot\(.*?\)`))
+		}},
+		{name: "unfinished snapshot", sql: plainOutbox, replays: "sends its rows again", commit: func(f *follower) {
+			interruptSnapshot(f)
+			f.past = 0
+		}},
+		{name: "abandoned snapshot", sql: plainOutbox, commit: func(f *follower) {
+			interruptSnapshot(f)
+			usual := slices.Clone(f.args)
+			f.args = append(f.args, "-snapshot.mode", "initial", "-snapshot.where", "false")
+			f.start().Stop(f.t)
+			f.args = usual
+		}},
+	})
+}
+
+func TestAdviceToDeleteProgress(t *testing.T) {
+	retire := func(unsent string) func(*follower) {
+		return func(f *follower) {
+			f.leaveEventsWaiting()
+			f.paste(unsent + `; CREATE TABLE other (LIKE outbox INCLUDING ALL)`)
+			prediction := f.check("outbox-relay", append(slices.Clone(f.args), "-table.include.list", "public.other")...)
+			at := slices.IndexFunc(prediction.Checks, func(c finding) bool { return strings.HasPrefix(c.Repair, "DELETE") })
+			if at < 0 || len(prediction.Checks[at].Repair) > 300 {
+				f.t.Fatal("there is no DELETE that an operator could review")
+			}
+			f.paste(prediction.Checks[at].Repair)
+			f.require(`SELECT EXISTS (SELECT FROM outbox_relay)`)
+		}
+	}
+	followAll(t, []mistake{
+		{name: "polled table", sql: numberedOutbox, options: []string{polling}, commit: retire("")},
+		{name: "streamed table", sql: numberedOutbox, commit: retire("")},
+		{name: "rows in a gap", sql: numberedOutbox, options: []string{polling},
+			commit: retire(`UPDATE outbox_relay SET gap_lo = ARRAY[done + 1], gap_hi = ARRAY[done + 3], done = done + 3`)},
+		{name: "retired relay", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
+			f.configure(newName)
+			f.requireSetup(0)
+			f.configure("slot.name=$db")
+			f.leaveEventsWaiting()
+			out, _ := f.run("", "outbox-pruner", "-config", configFile, "-check")
+			f.paste(f.find(out, `DELETE FROM .*?;`))
+			f.prune("-confirm.timeout=1s")
+		}},
+	})
+}
+
+func TestAdviceCanBePasted(t *testing.T) {
+	followAll(t, []mistake{
+		{name: "change of owner", commit: func(f *follower) {
+			f.paste(`CREATE ROLE $other`)
+			f.exec(`CREATE TABLE orders (); ALTER TABLE orders OWNER TO $other`)
+			f.paste(f.find(f.requireSetup(0), `BEGIN;.*OWNER TO.*`))
+			f.require(`SELECT bool_and(tableowner = '$other') FROM pg_tables WHERE schemaname = 'public'`)
+			f.writeSome()
+			f.requireSetup(0)
+		}},
+		{name: "repairs of -check", commit: func(f *follower) {
+			f.requireSetup(0)
+			f.writeSome()
+			f.paste(`ALTER SEQUENCE outbox_position_seq CACHE 20`)
+			out, _ := f.relayCommand("-check")
+			f.find(out, `superuser.*repair: ALTER SYSTEM [^;]*; SELECT pg_reload_conf\(\);\n`)
+			f.paste(f.find(out, `repair: (.*CACHE 1.*;)\n`))
+		}},
+	})
+}
