@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,7 +125,8 @@ func TestGoInstallRelaysAnEvent(t *testing.T) {
 	const module = "github.com/outbox-relay/outbox-relay"
 	origin, bin := t.TempDir(), t.TempDir()
 	runIn(t, origin, nil, "git", "init", "--bare", "--initial-branch=main")
-	runIn(t, origin, nil, "git", "fetch", runIn(t, root, nil, "git", "rev-parse", "--show-toplevel"), "HEAD:main")
+	runIn(t, origin, nil, "git", "fetch", "--no-tags", runIn(t, root, nil, "git", "rev-parse", "--show-toplevel"), "HEAD:main")
+	runIn(t, origin, nil, "git", "tag", "--no-sign", "v1.2.3", "main")
 	downloads := filepath.Join(runIn(t, root, nil, "go", "env", "GOMODCACHE"), "cache", "download")
 	runIn(t, bin, []string{
 		"GIT_ALLOW_PROTOCOL=file",
@@ -136,11 +138,10 @@ func TestGoInstallRelaysAnEvent(t *testing.T) {
 		"GOSUMDB=off",
 		"GOMODCACHE=" + t.TempDir(),
 		"GOBIN=" + bin,
-	}, "go", "install", "-trimpath", "-modcacherw", procs.RelayPackage+"@main")
+	}, "go", "install", "-trimpath", "-modcacherw", procs.RelayPackage+"@v1.2.3")
 
-	commit := runIn(t, origin, nil, "git", "rev-parse", "--short=12", "main")
-	if got := runIn(t, bin, nil, "./outbox-relay", "-version"); !strings.Contains(got, commit) {
-		t.Errorf("-version prints %q, want commit %s", got, commit)
+	if got := runIn(t, bin, nil, "./outbox-relay", "-version"); !slices.Contains(strings.Fields(got), "1.2.3") {
+		t.Errorf("-version prints %q, want 1.2.3", got)
 	}
 	relayOneEvent(t, bin)
 }

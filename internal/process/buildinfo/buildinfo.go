@@ -18,7 +18,12 @@ func Version(stamped string) string {
 	if stamped != "" || !ok {
 		return cmp.Or(stamped, "devel")
 	}
-	return cmp.Or(strings.Trim(info.Main.Version, "()"), "devel") // Go's own word for none is (devel)
+	return fromModule(info.Main.Version)
+}
+
+// fromModule spells a module's version as the archives, the packages and the chart do, without the tag's v.
+func fromModule(version string) string {
+	return cmp.Or(strings.TrimPrefix(strings.Trim(version, "()"), "v"), "devel") // Go's own word for none is (devel)
 }
 
 // revision returns the abbreviated commit, with "+" if the working tree was modified.
@@ -66,7 +71,7 @@ func LibraryVersion(module string) string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, dependency := range info.Deps {
 			if dependency.Path == module && dependency.Replace == nil {
-				return dependency.Version
+				return fromModule(dependency.Version)
 			}
 		}
 	}
