@@ -56,10 +56,24 @@ func awaitUnavailable(t *testing.T, relay *proctest.Relay, path, text string) {
 	})
 }
 
+// countRecords returns how often Kafka has an event.
+func countRecords(t *testing.T, d *deployment.Deployment, id string) (count int) {
+	t.Helper()
+	if err := d.Consumer.ReadAll(d.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, record := range d.Consumer.Records() {
+		if record.ID == id {
+			count++
+		}
+	}
+	return count
+}
+
 // The server keeps its default wal_sender_timeout of a minute.
 func TestRelaysThatLosePostgreSQL(t *testing.T) {
 	inBothModes(t, func(t *testing.T, d *deployment.Deployment, mode string) {
-		leader, leaderPath := relayBehindProxy(t, d)
+		leader, leaderPath := relayBehindProxy(t, d, "-retry.backoff.ms=20", "-retry.backoff.max.ms=20")
 		awaitMode(t, leader, mode)
 		d.StartWriting()
 		d.AwaitDelivery()
@@ -71,6 +85,15 @@ func TestRelaysThatLosePostgreSQL(t *testing.T) {
 			}
 		}
 
+		// The leader keeps retrying one event until it loses the lead. If it went on after that, Kafka would get two copies.
+		d.StopWriting()
+		d.AwaitDelivery()
+		leader.AwaitUnacked(t, 0)
+		acceptRecords := d.RejectRecords()
+		retried := deployment.Query[string](d, d.InsertSQL()+` RETURNING id::text`)
+		leader.AwaitUnacked(t, 1)
+		d.StartWriting()
+
 		for _, path := range []*faultproxy.Proxy{leaderPath, cutOffPath} {
 			path.SetBoth(faultproxy.Faults{Stall: true})
 		}
@@ -80,11 +103,18 @@ func TestRelaysThatLosePostgreSQL(t *testing.T) {
 				t.Fatal("the leader is ready again during the partition")
 			}
 			status, err := standby.Status(ctx)
+			if err == nil && status.State == "streaming" {
+				acceptRecords()
+			}
 			if err == nil && !status.Ready {
 				err = errors.New(status.State)
 			}
 			return err
 		})
+		d.AwaitDelivery()
+		if copies := countRecords(t, d, retried); copies != 1 {
+			t.Fatalf("Kafka has %d copies of the event that the former leader was retrying, want only the new leader's", copies)
+		}
 		leader.Await(t, 0, unreachableMessage)
 		awaitUnavailable(t, cutOff, "/availablez", "PostgreSQL")
 		cutOff.Await(t, 0, unreachableMessage)

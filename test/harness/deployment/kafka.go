@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +16,7 @@ import (
 type brokers struct {
 	bootstrap string
 	down      atomic.Bool
+	fake      *kfake.Cluster // nil without Config.FakeKafka
 }
 
 var errKafkaDown = errors.New("the broker is down")
@@ -28,6 +30,7 @@ func (d *Deployment) startKafka() {
 	if d.config.FakeKafka {
 		var cluster *kfake.Cluster
 		d.kafka.bootstrap, cluster = kafkatest.NewFake(d.t, partitions, topics)
+		d.kafka.fake = cluster
 		cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 			cluster.KeepControl()
 			return nil, errKafkaDown, d.kafka.down.Load()
@@ -63,4 +66,13 @@ func (d *Deployment) SetKafkaDown(down bool) {
 		d.t.Fatal("SetKafkaDown requires Config.FakeKafka")
 	}
 	d.kafka.down.Store(down)
+}
+
+// RejectRecords makes the broker answer every produce request with a retriable error, until accept is called.
+func (d *Deployment) RejectRecords() (accept func()) {
+	d.t.Helper()
+	if !d.config.FakeKafka {
+		d.t.Fatal("RejectRecords requires Config.FakeKafka")
+	}
+	return d.kafka.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1}).Remove
 }
