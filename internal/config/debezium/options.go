@@ -236,7 +236,7 @@ func converterOptions() []Option {
 		{Name: "(class)", Flag: noFlag, Reason: "StringConverter, JsonConverter, ByteArrayConverter, SimpleHeaderConverter, Confluent's AvroConverter, Debezium's BinaryDataConverter"},
 		{Name: "schemas.enable", Of: "json", Default: "true"},
 		{Name: "decimal.format", Of: "json", Default: "BASE64"},
-		{Name: "delegate.converter.type", Of: "binary", Reason: "string, json or simple", read: (*importer).readDelegate},
+		{Name: "delegate.converter.type", Of: "binary", Reason: "string, json, avro or simple", read: (*importer).readDelegate},
 		{Name: "delegate.converter.type.schemas.enable", Of: "binary", Default: "true"},
 		{Name: "delegate.converter.type.decimal.format", Of: "binary", Default: "BASE64", Flag: "decimal.format"},
 		refused("converter.encoding", "only UTF-8 is supported", "UTF-8", "UTF8"),
