@@ -30,6 +30,7 @@ func runCheck(ctx context.Context, s *settings.Settings, p daemon.Process) error
 		Kafka:         s.Kafka,
 		Targets:       s.Targets(),
 		RowRetention:  rowRetention(s),
+		NameWarnings:  s.Set.Warnings(),
 		RouterOptions: s.Router,
 		CommandLine:   commandLine(s, p.Args),
 		DefaultTables: s.TablesAreDefault(),

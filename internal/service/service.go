@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/statuspage"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -121,11 +120,8 @@ func (s *Service) run(ctx context.Context) error {
 }
 
 func (s *Service) logStart() {
-	s.settings.Set.LogDeprecated(s.host.Log)
+	s.settings.Set.LogWarnings(s.host.Log)
 	source := &s.settings.Relay.Replication
-	if warning := textfile.NameWarning("publication.name", source.Publication); warning != "" {
-		s.host.Log.Warn().Str("warning", warning).Msg("an option may not have the intended value")
-	}
 	line := s.host.Log.Info().Str("version", s.settings.Version).Str("database", s.settings.Database.Name()).
 		Str("slot", source.Slot).Str("publication", source.Publication).Stringer("tables", source.Tables).
 		Strs("brokers", s.settings.Kafka.BootstrapServers)

@@ -36,7 +36,7 @@ func (s *Settings) declareSlot(g *options.Group) {
 	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
 	g.Bool(&s.Relay.DropSlotOnStop, "slot.drop.on.stop", false, "for tests: drop the slot after a graceful shutdown and recreate it at startup; events in between are lost")
 	// Earlier releases created publications with quotes or a comment in the name, and their slots depend on them.
-	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table", options.Verbatim())
+	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table", options.VerbatimName())
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
 		word[start.Autocreate], options.OneOf("filtered", "all_tables", "no_tables", "disabled"))

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -38,7 +37,7 @@ func Run(ctx context.Context, s *settings.Settings, report provision.Reporter) (
 	if err != nil {
 		return false, daemon.Configuration(err)
 	}
-	if warning := textfile.NameWarning("publication.name", s.Relay.Replication.Publication); warning != "" {
+	for _, warning := range s.Set.Warnings() {
 		report.Warning(warning)
 	}
 	asAdmin := func() (*pgx.ConnConfig, error) { return admin.Copy(), nil }

@@ -66,12 +66,3 @@ func SecretHint(secret string) string {
 	}
 	return ""
 }
-
-// NameWarning returns a warning if a name that is used exactly as written looks like an editing mistake, and "" otherwise.
-func NameWarning(option, name string) string {
-	if _, quoted := Unquote(name); !quoted && CutComment(name) == strings.TrimSpace(name) {
-		return ""
-	}
-	return option + "=" + name + " has quotes or a # comment, which count as part of the name; " +
-		"remove them, unless a relay has already run with this name"
-}

@@ -116,6 +116,7 @@ type Option struct {
 	set      func(text string) error // parses a text, checks it and stores it
 	show     func(string) string
 	syntax   valueSyntax
+	isName   bool // see VerbatimName
 	source   Source
 	wrong    bool
 	lacks    bool // the text is no value yet

@@ -2,12 +2,10 @@ package prunerconfig
 
 import (
 	"io"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
@@ -26,10 +24,7 @@ func (s *Settings) Build(reg prometheus.Registerer, log zerolog.Logger, out io.W
 
 // LogNotices reports deprecated options, and lines of a shared file that may be meant for the pruner but do not apply to it.
 func (s *Settings) LogNotices(log zerolog.Logger) {
-	s.set.LogDeprecated(log)
-	if warning := textfile.NameWarning("publication.name", strings.Join(s.publications, ",")); warning != "" {
-		log.Warn().Str("warning", warning).Msg("an option may not have the intended value")
-	}
+	s.set.LogWarnings(log)
 	if _, shared := s.set.PeerValue("batch.size"); shared && s.Prune.BatchSize == 0 {
 		log.Info().Msg("batch.size in a shared file is the relay's, in bytes; to limit the rows per transaction, set " + sharedfile.Prefix + "batch.size")
 	}

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -28,6 +27,7 @@ type Config struct {
 	Kafka        kafka.Config
 	Targets      router.Targets // topics that rows go to
 	RowRetention time.Duration  // of the pruner
+	NameWarnings []string       // about how publication.name is written
 
 	// For suggestions.
 	RouterOptions router.Options
@@ -56,7 +56,7 @@ func Run(ctx context.Context, c Config) Report {
 }
 
 func (n *notes) database(ctx context.Context) {
-	if warning := textfile.NameWarning("publication.name", n.Replication.Publication); warning != "" {
+	for _, warning := range n.NameWarnings {
 		n.warn("publication", "", "%s", warning)
 	}
 	n.postgres(ctx)
