@@ -28,7 +28,7 @@ func newProduction(t *testing.T) *production {
 	t.Helper()
 	o := &production{operator: &operator{Deployment: deployment.New(t, deployment.Config{}), t: t}}
 	o.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox; DROP OWNED BY outbox_relay; DROP ROLE outbox_relay; CREATE ROLE shop`)
-	o.pending = localProductionGuide(o.operator)
+	o.pending = localProductionGuide(o.operator, kafkatest.Shared(t).Bootstrap())
 	o.writeFile("password", "secret")
 	o.writeFile(sharedConfig, o.take().text)
 
@@ -36,17 +36,22 @@ func newProduction(t *testing.T) *production {
 	o.next() // the owner
 	o.Exec(ledgerTrigger)
 	o.StartWriting()
-	o.next() // the leader
-	o.relay.AwaitReady(t)
-	o.standby = &proctest.Relay{Proc: o.startProgram(o.take())}
-	o.standby.Listening(t).Await(t, 0, "waiting for the replication slot")
-	o.pruner = o.startProgram(o.take())
-	o.Await(`SELECT EXISTS (SELECT FROM outbox_pruner)`)
+	o.startPrograms()
 	o.take() // Prometheus' configuration
 	o.AwaitDelivery()
 	o.requireOutput("OK: all")
 	o.requireAllExecuted()
 	return o
+}
+
+// startPrograms executes the blocks that start the leader, the standby and the pruner.
+func (o *production) startPrograms() {
+	o.next()
+	o.relay.AwaitReady(o.t)
+	o.standby = &proctest.Relay{Proc: o.startProgram(o.take())}
+	o.standby.Listening(o.t).Await(o.t, 0, "waiting for the replication slot")
+	o.pruner = o.startProgram(o.take())
+	o.Await(`SELECT EXISTS (SELECT FROM outbox_pruner)`)
 }
 
 func (o *production) requireAllExecuted() {
@@ -82,13 +87,13 @@ func TestProductionGuide(t *testing.T) {
 }
 
 // localProductionGuide returns the guide's blocks with the test's addresses, for one broker without authentication.
-func localProductionGuide(o *operator) (blocks []block) {
+func localProductionGuide(o *operator, brokers string) (blocks []block) {
 	ports, err := freeport.Pick(3)
 	o.must(err)
 	local := strings.NewReplacer(
 		"db.internal:5432/shop?sslmode=verify-full", fmt.Sprintf("127.0.0.1:%d/postgres?sslmode=disable", o.Server.Port()),
 		"/etc/outbox-relay/database-password", "password",
-		"kafka-1:9093,kafka-2:9093,kafka-3:9093", kafkatest.Shared(o.t).Bootstrap(),
+		"kafka-1:9093,kafka-2:9093,kafka-3:9093", brokers,
 		"SASL_SSL", "PLAINTEXT",
 		"\nsasl.", "\n#sasl.",
 		"replication.factor=3", "replication.factor=1",
