@@ -86,7 +86,7 @@ func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Rela
 // withProposal returns a copy of the configuration with other column and table options.
 func (n *notes) withProposal(columns router.Options, pattern string) (_ *Config, err error) {
 	config, poll := *n.Config, *n.Polling
-	if config.Router, err = router.New(columns); err != nil {
+	if config.Options, err = config.WithRouting(columns); err != nil {
 		return nil, err
 	}
 	if pattern != "" {
