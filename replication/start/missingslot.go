@@ -40,7 +40,7 @@ func (j *judge) missingSlot() error {
 		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, j.firstStartAdvice()))
 	}
 	remedy := j.sendAgain(reason, "%s. If the outbox was read through another slot, name that one in %s. "+
-		"If the slot was dropped or lost, events may be missing in Kafka", missing, repair.Option("slot.name"))
+		"If the slot was dropped, or lost in a failover or restore, events may be missing in Kafka", missing, repair.Option("slot.name"))
 	remedy.Then += ". If this is the first start, nothing needs recovering: " + j.firstStartAdvice()
 	return remedy
 }

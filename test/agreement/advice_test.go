@@ -348,6 +348,58 @@ func TestAdviceToDeleteProgress(t *testing.T) {
 	})
 }
 
+func TestAdviceToUpdateProgress(t *testing.T) {
+	followAll(t, []mistake{
+		{name: "sequence set back", sql: numberedOutbox, options: []string{polling}, replays: "including duplicates", commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.paste(`ALTER TABLE outbox ALTER position RESTART`)
+			f.writeSome()
+			prediction := f.check("outbox-relay", f.args...)
+			f.repair(prediction.errors())
+		}},
+		{name: "invalid state of the pruner", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.paste(`INSERT INTO outbox_pruner (name, state) VALUES ('public.outbox', '[]')`)
+			f.takeFirstRemedy(f.prune().cause)
+			f.forbid(f.prune("-confirm.timeout=1s").cause, "is invalid")
+		}},
+	})
+}
+
+func TestAdviceAboutEvents(t *testing.T) {
+	skip := func(f *follower) {
+		f.leaveEventsWaiting()
+		f.paste(`INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+			VALUES ('order', '1', 'Placed', '8'), ('no topic', '1', 'Placed', '0'), ('order', '1', 'Placed', '9')`)
+		f.written += 2
+		running := f.launch()
+		running.MustEnd(f.t, 3)
+		f.takeFirstRemedy(f.find(loggedErrors(running.Stderr()), `(?s)To skip this event.*`))
+	}
+	audit := func(f *follower) {
+		f.requireSetup(0)
+		f.start().Stop(f.t)
+		f.awaitIdleSlot()
+		f.writeSome()
+		f.exec(dropSlot)
+		f.configure("slot.create=true")
+		running := f.start()
+		f.await(`SELECT confirmed_flush_lsn >= '` + pgtest.Lines(f.t, f.db, `SELECT pg_current_wal_lsn()::text`)[0] + `'
+			FROM pg_replication_slots WHERE slot_name = '$db'`)
+		running.Stop(f.t)
+		report, _ := f.relayCommand("-verify", "true")
+		f.printed.WriteString(report)
+		if out, code := f.run("", "bash", "-c", f.find(report, `\t(.* -resend .*)`)+" -resend.confirm"); code != 0 {
+			f.t.Fatal(out)
+		}
+	}
+	followAll(t, []mistake{
+		{name: "skip while streaming", sql: numberedOutbox, commit: skip},
+		{name: "skip while polling", sql: numberedOutbox, options: []string{polling}, commit: skip},
+		{name: "audit after slot.create", sql: plainOutbox, replays: "It sends 8 rows", commit: audit},
+	})
+}
+
 func TestAdviceCanBePasted(t *testing.T) {
 	followAll(t, []mistake{
 		{name: "change of owner", commit: func(f *follower) {

@@ -208,7 +208,7 @@ func TestSetupAddsAColumnOnlyWhenAsked(t *testing.T) {
 	d.setUp("", 0, "create the progress table", "slot recovery is off", "table.field.position=n")
 	d.await("no column was added", `SELECT WHERE NOT EXISTS (`+hasPosition+`)`)
 	d.setUp("", 0, unchanged)
-	d.setUp("-slot.recover", 0, "RETURNING *", "table.field.position=n", "add the column position")
+	d.setUp("-slot.recover", 0, "RETURNING *", "add the column position")
 	d.await("the column was added", hasPosition)
 }
 
