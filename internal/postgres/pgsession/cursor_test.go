@@ -140,7 +140,8 @@ func testReadRowsEqualsAPlainQuery(t *testing.T, roundTrip time.Duration) {
 func TestReadRowsRejectsUnstableRows(t *testing.T) {
 	t.Parallel()
 	conn := connect(t, pgtest.NewDB(t).DSN, "reader")
-	_, err := readAll(t.Context(), conn, `SELECT random(), repeat('x', CASE WHEN i > 1 THEN 600000 END) FROM generate_series(1, 9) i`)
+	// The size of the first FETCH depends on the round-trip time. Rows that exceed a batch are read twice whatever it is.
+	_, err := readAll(t.Context(), conn, `SELECT random(), repeat('x', CASE WHEN i > 1 THEN 1100000 END) FROM generate_series(1, 9) i`)
 	if !errors.Is(err, pgsession.ErrUnstableRows) {
 		t.Errorf("got %v", err)
 	}
