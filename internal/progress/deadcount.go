@@ -51,7 +51,10 @@ func (s Store) ForgetDeleted(ctx context.Context, conn *pgx.Conn, table uint32, 
 	s.Outbox = table
 	// A commit that waits for a standby would keep the row locked, and block the checkpoint. Losing this one is harmless.
 	tx := pgsession.Tx{LockTimeout: countLockTimeout, Settings: pgsession.Settings{"synchronous_commit": "local"}}
-	state := withDeadSQL("state", deadSQL+" - $1::text::int8multirange")
+	state := withDeadSQL("state", deadChange{
+		positions: deadSQL + " - $1::text::int8multirange",
+		filler:    fillerWithoutSQL("$1::text::int8multirange * " + unusedSQL),
+	})
 	if err := tx.Exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+state+` WHERE `+s.mineSQL(), deleted); err != nil {
 		return fmt.Errorf("remove deleted dead letters from %s: %w", s.Table, err)
 	}

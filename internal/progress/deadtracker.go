@@ -8,8 +8,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 )
 
-// maxUnstoredRanges bounds the memory of one table while its progress cannot be written.
-const maxUnstoredRanges = 10_000
+// maxUnstoredRanges bounds the memory of one table while its progress cannot be written. Beyond it, the ranges are
+// joined without a checksum of the filler, so it exceeds what a busy relay collects between two checkpoints.
+const maxUnstoredRanges = 100_000
 
 // DeadLetters holds the positions of acknowledged dead letters until they are stored. It outlives a session, because
 // the next session may store that session's progress. It is safe for concurrent use.

@@ -17,6 +17,8 @@ type RedriveState struct {
 	Bookmark string // state.redriven: how far a redrive has dealt with the dead-letter topic
 	Current  bool   // the relay stores its progress and its dead letters in this row
 	Done     int64
+	// HasFiller reports that ranges were joined, and that WithoutFiller may be able to undo that.
+	HasFiller bool
 }
 
 // RedriveStates returns the state of each table, by its OID. The progress table need not exist.
@@ -25,7 +27,8 @@ func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*R
 	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.Migrated || access.Check(ToRead) != nil {
 		return states, err
 	}
-	rows, err := conn.Query(ctx, `SELECT `+openSetSQL+`, (`+deadSQL+` * coalesce(skipped, '{}'))::text, coalesce(state ->> 'redriven', ''), `+currentSQL+`, done
+	rows, err := conn.Query(ctx, `SELECT `+openSetSQL+`, (`+deadSQL+` * coalesce(skipped, '{}'))::text, coalesce(state ->> 'redriven', ''), `+currentSQL+`, done,
+		`+fillerSQL+` IS NOT NULL
 		FROM `+s.rowsSQL()+` p WHERE NOT `+droppedSQL)
 	if err != nil {
 		return nil, fmt.Errorf("read the open dead letters: %w", err)
@@ -42,11 +45,14 @@ func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*R
 
 // CloseDeadLetters removes a state's closable positions, except for some. It keeps the row's version, and so the leader's
 // lease. A position that is no longer skipped stays too: it has a late row that the redrive may not have seen.
-func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, except cursor.Ranges) error {
+//
+// If the rest must be joined again, the positions in copied do not count as filler, because the next redrive will find their copies.
+func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, except, copied cursor.Ranges) error {
 	s.Outbox = state.OID
 	rest := fmt.Sprintf("%s - (%s::int8multirange - '%s' - (%s::int8multirange - coalesce(p.skipped, '{}')))",
 		deadSQL, replication.Literal(state.Closable), except.Multirange(), replication.Literal(state.Skipped))
-	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+withDeadSQL("state", rest)+` WHERE `+s.mineSQL())
+	change := deadChange{positions: rest, filler: "0", notFiller: fmt.Sprintf("'%s'::int8multirange", copied.Multirange())}
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+withDeadSQL("state", change)+` WHERE `+s.mineSQL())
 }
 
 // SetRedriveBookmark updates one row at a time, so that it cannot deadlock with the leader. Losing a bookmark is harmless.

@@ -133,6 +133,9 @@ func (m *model) Count(context.Context, *verify.Table, string) (int, error) { ret
 
 func (m *model) Estimate(context.Context) (int, error) { return len(m.rows), nil }
 
+// UnlistFiller proves nothing, as with a progress row that has no checksum.
+func (m *model) UnlistFiller(context.Context, verify.Config) error { return nil }
+
 // Listed returns a view of the table.
 func (m *model) Listed() verify.Source {
 	view := *m

@@ -27,6 +27,7 @@ const (
 // Plan selects rows to send.
 type Plan struct {
 	DeadLetters int // undelivered events that it selects
+	Possible    int // those of them that are listed, but have no record in the dead-letter topic
 	Deferred    int // further ones, which do not fit into this plan
 	Postponed   int // further ones, which would overtake an event that the relay has yet to deliver
 
@@ -92,7 +93,7 @@ func (p *Plan) addTable(ctx context.Context, tables Tables, of *repairPlan) erro
 		case v.openDeadLetter(row) && !p.first:
 			p.keepOpen(row)
 		case v.openDeadLetter(row):
-			p.selectDeadLetter(row)
+			p.selectDeadLetter(row, v)
 		case row.Pending && !v.delivered() && v != different:
 			p.leave(row)
 			p.awaitRelay(row)
@@ -144,7 +145,7 @@ func withKey(keys []StaleKey, row *Row, reason string) []StaleKey {
 	return append(keys, StaleKey{Topic: strings.Clone(row.Record.Topic), Key: string(row.Key), Reason: reason})
 }
 
-func (p *Plan) selectDeadLetter(row *Row) {
+func (p *Plan) selectDeadLetter(row *Row, v verdict) {
 	switch reason := p.redrive.whyUnsendable(row); {
 	case reason != "":
 		p.Unsendable++
@@ -162,6 +163,9 @@ func (p *Plan) selectDeadLetter(row *Row) {
 		p.keepOpen(row)
 	default:
 		p.DeadLetters++
+		if v != deadLettered {
+			p.Possible++
+		}
 		p.set(row, sendFrom)
 	}
 }

@@ -1,0 +1,70 @@
+package progress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// Filler is a position that state.dead lists only because two ranges were joined. The positions themselves would
+// take too much space, so state.filler holds their checksum: the sum of a hash of each.
+//
+// A join adds a position's hash, and a dead letter at a listed position subtracts it. So a dead letter is never in the
+// sum, and a set of positions with that sum has none. This lets a redrive guess the filler from a dead-letter topic that
+// it cannot trust: if a copy is missing for any reason, the guess includes a dead letter, and its checksum differs.
+
+// fillerSQL is NULL if no filler is known. An earlier release can empty the list and leave the checksum behind.
+const fillerSQL = `CASE WHEN NOT isempty(` + deadSQL + `) THEN (p.state ->> 'filler')::numeric END`
+
+// unusedSQL guesses the listed positions that never had a row, as after a rollback. It omits the ends of each range,
+// because the relay also records some deleted rows as skipped.
+const unusedSQL = `((SELECT coalesce(range_agg(int8range(lower(r), upper(r) - 1, '()')), '{}') FROM unnest(` + deadSQL + `) r)
+	* coalesce(p.skipped, '{}'))`
+
+// checksumSQL returns the checksum of a multirange. The hash of position n is h(n+1) - h(n), so that a range of any
+// length needs only the hashes of its bounds.
+func checksumSQL(set string) string {
+	const hash = `('x' || encode(sha256(int8send(%s(part))), 'hex'))::bit(64)::int8::numeric`
+	return fmt.Sprintf(`(SELECT coalesce(sum(`+hash+` - `+hash+`), 0) FROM unnest(%s) part)`, "upper", "lower", set)
+}
+
+// fillerWithoutSQL returns the stored checksum, less the listed positions of a set. One that was no filler, such as
+// a duplicate dead letter, can only make a correct guess fail.
+func fillerWithoutSQL(set string) string {
+	return fmt.Sprintf(`coalesce(%s - %s, 0)`, fillerSQL, checksumSQL(deadSQL+" * "+set))
+}
+
+// Copies are the positions of the listed rows that seem to have a record in the dead-letter topic.
+type Copies struct {
+	All        cursor.Ranges
+	Duplicated cursor.Ranges // those with more than one
+}
+
+// WithoutFiller returns a state's closable positions without the filler, as the text of a multirange. It returns "" unless
+// the checksum proves that the rows without a copy are filler. It must run in the snapshot from which the state was read.
+func (s Store) WithoutFiller(ctx context.Context, conn *pgx.Conn, state *RedriveState, copies Copies) (positions string, _ error) {
+	s.Outbox = state.OID
+	withRows := fmt.Sprintf(`(SELECT coalesce(range_agg(run), '{}') FROM (SELECT int8range(min(at), max(at), '[]') AS run
+		FROM (SELECT at, at - dense_rank() OVER (ORDER BY at) AS island FROM unnest(%[3]s) listed(r), LATERAL (
+			SELECT o.%[1]s::int8 FROM %[2]s o WHERE o.%[1]s >= lower(listed.r) AND o.%[1]s < upper(listed.r) ORDER BY o.%[1]s) found(at)) numbered
+		GROUP BY island) runs)`, replication.Quote(s.Position), state.TableSQL, deadSQL)
+	// The guesses are that none, all, or all used ones of the positions without a row were discarded dead letters.
+	// Duplicates may or may not have been subtracted from the checksum.
+	sql := fmt.Sprintf(`SELECT ($3::text::int8multirange - filler)::text FROM %s p,
+			LATERAL (SELECT %s - %s OFFSET 0) v(vacant),
+			LATERAL (VALUES ('{}'::int8multirange), (vacant), (vacant - %s)) guess(discarded),
+			LATERAL (SELECT %s - %s - $1::text::int8multirange - discarded OFFSET 0) rest(filler)
+		WHERE %s - %s IN (0, %s) LIMIT 1`,
+		s.rowsSQL(), deadSQL, withRows, unusedSQL, deadSQL, unnumberedSQL,
+		checksumSQL("filler"), fillerSQL, checksumSQL("$2::text::int8multirange"))
+	err := conn.QueryRow(ctx, sql, string(copies.All.Multirange()), string(copies.Duplicated.Multirange()), state.Closable).Scan(&positions)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return "", fmt.Errorf("compare the open dead letters of %s with the dead-letter topic: %w", state.TableSQL, err)
+	}
+	return positions, nil
+}

@@ -1,0 +1,62 @@
+package progress_test
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+)
+
+// provenDead returns the rows that stay listed if these positions have a copy, and false without a proof.
+func (l *leader) provenDead(t *testing.T, copied []int64) (listed []int64, proven bool) {
+	t.Helper()
+	states, err := l.store.RedriveStates(t.Context(), l.conn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set, err := l.store.WithoutFiller(t.Context(), l.conn, states[l.row.OID], progress.Copies{All: cursor.FromArrays(copied, copied)})
+	if err == nil && set != "" {
+		err = l.conn.QueryRow(t.Context(), `SELECT ARRAY(SELECT position FROM outbox WHERE position <@ $1::text::int8multirange ORDER BY 1)`, set).Scan(&listed)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return listed, set != ""
+}
+
+// The dead letters arrive in any order, so many of them fall into ranges that are already joined.
+func TestFillerIsProvenOnlyWithEveryCopy(t *testing.T) {
+	t.Parallel()
+	const rows = 3000
+	l, random := newLeader(t), rand.New(rand.NewPCG(1, 2))
+	l.db.Exec(t, `TRUNCATE outbox; CREATE INDEX ON outbox (position); INSERT INTO outbox (position) SELECT generate_series(1, 3000)`)
+	if _, err := l.conn.Exec(t.Context(), `SET jit = off; SET enable_seqscan = off`); err != nil { // as in the relay's sessions
+		t.Fatal(err)
+	}
+	l.row.Cursor = cursor.Cursor{Done: rows}
+	stored, dead := progress.NewStoredRow(&l.row), map[int64]bool{3: true}
+	for round := range 12 {
+		for len(dead) < 300+50*round {
+			if position := 1 + random.Int64N(rows); !dead[position] {
+				dead[position] = true
+				l.tracker.Add(l.row.OID, position)
+			}
+		}
+		l.write(t, &stored, round%2 == 0)
+		l.write(t, &stored, round%2 == 0) // without new dead letters
+		want := slices.Sorted(maps.Keys(dead))
+		if got, _ := l.provenDead(t, want); !slices.Equal(got, want) {
+			t.Fatalf("round %d: the proof leaves %v, want %v", round, got, want)
+		}
+		for range 10 {
+			copied, lost := slices.Clone(want), random.IntN(len(want))
+			copied[lost]++ // a neighbor's record keeps the number of copies right
+			if _, proven := l.provenDead(t, copied); proven {
+				t.Fatalf("round %d: there is a proof without the copy of position %d", round, want[lost])
+			}
+		}
+	}
+}
