@@ -20,7 +20,9 @@ func TestSecondRelayLosesNothingWhileItIsDown(t *testing.T) {
 	r.pruneTo(0)
 	second.Stop(t)
 	r.exec(insert)
-	r.pruneTo(500)
+	if code, rows := r.once("-confirm.timeout", "5s"), r.count(`SELECT count(*) FROM outbox`); code != 1 || rows != 500 {
+		t.Errorf("exit code %d and %d rows, want 1 and 500", code, rows)
+	}
 	r.relay("-mode", "polling", "-slot.name", "analytics")
 	r.pruneTo(0)
 	if got := r.published(); got < 2000 {

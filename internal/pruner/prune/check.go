@@ -101,7 +101,7 @@ func (s *pass) addFindings(found *findings) {
 		found.add(checkProof, report.Warning, warning)
 	}
 	for _, slot := range s.ignoredSlots() {
-		found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to -slot.name if its consumer needs the rows", slot, s.table.Name))
+		found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to %s if its consumer needs the rows", slot, s.table.Name, slotListName()))
 	}
 	for _, warning := range s.needs.warnings {
 		finding := failure(checkProof, warning, daemon.OK)

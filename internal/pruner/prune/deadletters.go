@@ -44,6 +44,8 @@ func (s *pass) keepForRedrive(ctx context.Context, reader catalog.Reader) error 
 	return nil
 }
 
+const redriveAdvice = "Fix their cause, and run outbox-relay -resend dead-letters with that relay's options, even if you have discarded them all"
+
 func deadLettersWarning(reader catalog.Reader, open progress.KeptDeadLetters, key string) error {
 	kept := "keeping their rows and the later rows of their keys"
 	switch {
@@ -52,7 +54,6 @@ func deadLettersWarning(reader catalog.Reader, open progress.KeptDeadLetters, ke
 	case open.Flood():
 		kept += fmt.Sprintf(", and every row from position %d on, because they are too many to track by key", open.Last)
 	}
-	return fmt.Errorf("relay %s has open dead letters in %s, the oldest at position %d: %s. "+
-		"Fix their cause, and run outbox-relay -resend dead-letters with that relay's options, even if you have discarded them all",
-		reader.Relay, reader.Table.Name, open.First, kept)
+	return fmt.Errorf("relay %s has open dead letters in %s, the oldest at position %d: %s. %s",
+		reader.Relay, reader.Table.Name, open.First, kept, redriveAdvice)
 }

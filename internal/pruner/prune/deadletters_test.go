@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -160,6 +161,6 @@ func TestDeadLetterRecordedDuringAPassKeepsItsKey(t *testing.T) {
 	r.exec(`CREATE FUNCTION catch_up() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			UPDATE public.outbox_relay SET done = 3, state = '{"key": "key", "dead": "{[2,3)}"}' WHERE done = 1; RETURN NULL; END $$;
 		CREATE TRIGGER catch_up AFTER DELETE ON outbox EXECUTE FUNCTION catch_up()`)
-	r.mustPass(func(c *prune.Config) { c.BatchSize = 1 })
+	r.refused(r.pass(impatient, func(c *prune.Config) { c.BatchSize = 1 }), replication.Transient, "no progress")
 	r.want("2 3")
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A row that the listed relays have confirmed may still be needed: by a relay that is not listed, or by the redrive of
-// a dead letter. Neither is part of the proof, and neither fails a pass. They only narrow pass.released, which every
+// a dead letter. Neither is part of the proof. They only narrow pass.released, which every
 // DELETE and every removal of a partition evaluates.
 
 // needs is what a pass has found out about such rows.
@@ -23,6 +23,8 @@ type needs struct {
 	kept []string
 	// behind are the unlisted relays for which expired rows stay.
 	behind []string
+	// stalled fails a single pass, after it has deleted the other rows.
+	stalled error
 }
 
 // findReaders gives each pass the progress rows of all relays. It must follow the mark: a relay that
@@ -38,10 +40,13 @@ func (r *round) findReaders(ctx context.Context) error {
 	readers, err := query(ctx, &r.session, func(ctx context.Context, conn *pgx.Conn) (map[uint32][]catalog.Reader, error) {
 		return r.cfg.Progress.Readers(ctx, conn, tables)
 	})
+	if err != nil {
+		return err
+	}
 	for _, s := range r.outboxes() {
 		s.readers = readers[s.table.OID]
 	}
-	return err
+	return r.takeBaseline(ctx)
 }
 
 // keepNeededRows narrows s.released for each reader. expired is SQL that holds for the rows that are old enough to go.
@@ -62,6 +67,11 @@ func (s *pass) keepNeededRows(ctx context.Context, expired string) error {
 
 // releaseOnly keeps those of a reader's rows that do not meet a condition.
 func (s *pass) releaseOnly(reader catalog.Reader, condition string) {
+	s.released += " AND " + s.forRowsOf(reader, condition)
+}
+
+// forRowsOf returns a condition that also holds for every row that the reader does not read.
+func (s *pass) forRowsOf(reader catalog.Reader, condition string) string {
 	if reader.Table != s.table {
 		oids := make([]string, len(reader.Shared))
 		for i, oid := range reader.Shared {
@@ -69,7 +79,7 @@ func (s *pass) releaseOnly(reader catalog.Reader, condition string) {
 		}
 		condition = fmt.Sprintf("(tableoid <> ALL ('{%s}'::oid[]) OR (%s))", strings.Join(oids, ","), condition)
 	}
-	s.released += " AND " + condition
+	return condition
 }
 
 // keepAll keeps every row of a reader whose needs cannot be determined.

@@ -70,7 +70,7 @@ func (s *pass) reportBreaks(slots []string) {
 		s.cfg.Metrics.breaks.WithLabelValues(s.table.String(), slot).Inc()
 		s.log.Warn().Str("slot", slot).Stringer("table", s.table.Name).
 			Msg("proof of delivery interrupted: the slot, publication or table changed, or the server crashed or failed over; " +
-				"rows committed since the last pass are kept, see " + repair.Option("assume.relayed.before"))
+				"rows committed since the last pass are kept, see docs/pruner.md#rows-without-proof")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -175,12 +176,11 @@ const (
 // explainObstacle says why a partition could not be removed, and what resolves it.
 func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 	err = fmt.Errorf("%s partition %s: %w", s.cfg.Partitions, part, err)
-	const insufficientPrivilege = "42501"
 	server, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case errors.Is(err, errSlowInspect):
 		return replication.Transient.Problem("lock", "%w", err)
-	case hasCode(err, insufficientPrivilege) && !isRowSecurity(err) && !part.Owned && len(s.readers) > 0:
+	case hasCode(err, sqlstate.InsufficientPrivilege) && !isRowSecurity(err) && !part.Owned && len(s.readers) > 0:
 		progress := s.cfg.Progress.Table
 		return replication.ClassOf(err).Problem("partition", "%w", repair.SQL(
 			fmt.Errorf("%w; the pruner reads the partition as role %s, which must be able to read %s too", err, replication.Quote(s.table.Owner), progress),

@@ -38,6 +38,7 @@ type pass struct {
 
 	unlistedSlots []string         // that may stream the table
 	readers       []catalog.Reader // the progress rows of all relays, after the mark
+	baseline      *baseline        // nil unless the pass waits for unlisted relays
 	needs         needs
 
 	until    proof.XID // only rows of transactions below it can be expired
@@ -101,6 +102,9 @@ func (s *pass) finish(ctx context.Context) error {
 		}
 		if s.cfg.Once && s.held != nil { // there is no next pass; a daemon has its own, and need not hurry to it
 			return s.held
+		}
+		if s.needs.stalled != nil {
+			return s.needs.stalled
 		}
 		s.cfg.Metrics.duration.WithLabelValues(s.table.String()).Set(time.Since(s.began).Seconds())
 		s.cfg.Metrics.success.WithLabelValues(s.table.String()).SetToCurrentTime()

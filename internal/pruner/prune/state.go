@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -31,22 +32,23 @@ func (s *pass) loadLedger(ctx context.Context) error {
 	}
 	if err := json.Unmarshal(text, s.ledger); err != nil {
 		return replication.Human.Problem("state", "%w", repair.SQL(
-			fmt.Errorf("the pruner's state for %s is invalid: %w; starting over keeps all existing rows (see %s)",
-				s.table, err, repair.Option("assume.relayed.before")),
+			fmt.Errorf("the pruner's state for %s is invalid: %w; start over, which keeps the rows whose delivery cannot be proven again", s.table, err),
 			"DELETE FROM "+state+" WHERE name = "+replication.Literal(s.table.String())))
 	}
 	return nil
 }
 
-// saveLedger writes it. A dry run leaves no trace.
+// saveLedger writes it. A dry run leaves no trace. The relay exports updated_at for the alert OutboxPrunerOverdue,
+// so a pass that a stalled relay holds back leaves that time unchanged.
 func (s *pass) saveLedger(ctx context.Context) error {
 	if s.cfg.DryRun {
 		return nil
 	}
 	text, err := json.Marshal(s.ledger)
 	if err == nil {
-		_, err = s.conn.Exec(ctx, "INSERT INTO "+s.cfg.State.SQL()+" AS s (name, state) VALUES ($1, $2::jsonb) ON CONFLICT (name) DO UPDATE SET state = excluded.state, updated_at = now()",
-			s.table.String(), string(text))
+		_, err = s.conn.Exec(ctx, "INSERT INTO "+s.cfg.State.SQL()+" AS s (name, state) VALUES ($1, $2::jsonb) ON CONFLICT (name) DO UPDATE SET state = excluded.state, "+
+			"updated_at = CASE WHEN $3::bool THEN s.updated_at ELSE now() END",
+			s.table.String(), string(text), s.needs.stalled != nil)
 	}
 	if err != nil {
 		return s.stateError("write", err)
@@ -71,7 +73,7 @@ func (s *pass) stateError(do string, err error) error {
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case isRowSecurity(err):
 		return replication.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))
-	case hasCode(err, "42501"): // insufficient_privilege
+	case hasCode(err, sqlstate.InsufficientPrivilege):
 		return replication.Configuration.Problem("state", "%w", repair.SQL(err, grants...))
 	}
 	return err
@@ -80,7 +82,7 @@ func (s *pass) stateError(do string, err error) error {
 // isRowSecurity tells row-level security from a missing privilege, which has the same SQLSTATE.
 func isRowSecurity(err error) bool {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && pg.Code == "42501" && (pg.Routine == "check_enable_rls" || pg.Routine == "ExecWithCheckOptions")
+	return ok && pg.Code == sqlstate.InsufficientPrivilege && (pg.Routine == "check_enable_rls" || pg.Routine == "ExecWithCheckOptions")
 }
 
 // isLocked reports that a lock was not to be had in time (lock_not_available).

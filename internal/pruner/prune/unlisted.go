@@ -27,16 +27,22 @@ func (s *pass) keepForUnlisted(ctx context.Context, reader catalog.Reader, expir
 		s.keepAll(reader, err)
 	}
 	finding := fmt.Sprintf("relay %s also reads %s, so rows are kept until it has delivered them. If it is in use, add it to %s",
-		reader.Relay, reader.Table.Name, repair.Option("slot.name"))
+		reader.Relay, reader.Table.Name, slotListName())
 	if behind || err != nil {
 		s.needs.behind = append(s.needs.behind, reader.Relay)
 		s.needs.kept = append(s.needs.kept, reader.Relay+": undelivered rows")
 		finding = fmt.Sprintf("keeping expired rows of %s for relay %s, which is down, lagging or retired. If it is in use, let it catch up",
 			reader.Table.Name, reader.Relay)
 	}
-	s.warn(repair.SQL(errors.New(finding+". Only if it will never run again, drop its slot if it has one, and delete its progress row"),
-		store.DeleteSQL(reader.Table.OID)))
+	s.warn(errors.New(finding + ". " + seeSeveralRelays))
 	return nil
+}
+
+const seeSeveralRelays = "If it was renamed or retired, see docs/pruner.md#several-relays-on-one-outbox"
+
+// slotListName names the list of relays. A relay rejects such a list in its own slot.name.
+func slotListName() string {
+	return "the pruner's " + repair.Option("slot.name") + " (pruner.slot.name in the relay's configuration)"
 }
 
 // isBehind reports whether the relay's next row has expired. It fails if the relay's positions cannot be
@@ -80,7 +86,7 @@ func (s *pass) reportUnlisted() {
 	for _, slot := range s.ignoredSlots() {
 		if s.once("unlisted " + s.table.String() + " " + slot) {
 			s.log.Warn().Stringer("table", s.table.Name).Str("slot", slot).
-				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + repair.Option("slot.name") +
+				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + slotListName() +
 					" if its consumer needs the rows")
 		}
 	}

@@ -1,13 +1,17 @@
 package prune_test
 
 import (
-	"encoding/json"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const secondRelay = "analytics"
@@ -18,11 +22,18 @@ func (r *rig) addSecondRelay(table string, done int) {
 	r.exec(`INSERT INTO outbox_relay (name, outbox, mode, done, start_position) VALUES ($1, $2::text::regclass, 'polling', $3, 0)`, secondRelay, table, done)
 }
 
-// passWithAlert makes a pass, and compares the gauge of the alert OutboxPrunerSlotUnnamed.
+// passWithAlert makes a pass, and compares the gauge of the alert OutboxPrunerSlotUnnamed. The pass must fail if that is raised.
 func (r *rig) passWithAlert(want float64, change ...func(*prune.Config)) {
 	r.t.Helper()
 	registry := prometheus.NewRegistry()
-	r.mustPass(append(change, func(c *prune.Config) { c.Metrics = prune.NewMetrics(registry) })...)
+	change = append(change, func(c *prune.Config) { c.Metrics = prune.NewMetrics(registry) })
+	if want == 0 {
+		r.mustPass(change...)
+	} else {
+		defer r.follow()()
+		err := r.pass(append(change, func(c *prune.Config) { c.ConfirmTimeout = 2 * time.Second })...)
+		r.refused(err, replication.Transient, secondRelay, "no progress")
+	}
 	families, err := registry.Gather()
 	for _, family := range families {
 		if family.GetName() == "outbox_pruner_unnamed_slots" && family.GetMetric()[0].GetGauge().GetValue() == want {
@@ -32,18 +43,78 @@ func (r *rig) passWithAlert(want float64, change ...func(*prune.Config)) {
 	r.t.Errorf("outbox_pruner_unnamed_slots is not %v (%v)\n%s", want, err, r.log)
 }
 
-// retireSecondRelay executes the statement that both -check and the log print.
+// retireSecondRelay executes the statement on the page that the log links.
 func (r *rig) retireSecondRelay() {
 	r.t.Helper()
-	log := r.log.String()
-	for _, finding := range prune.Check(r.ctx(), r.config()).Checks {
-		quoted, err := json.Marshal(strings.TrimSuffix(finding.Repair, ";"))
-		if err == nil && strings.Contains(finding.Message, secondRelay) && strings.Contains(log, `"remedy":`+string(quoted)) {
-			r.exec(finding.Repair)
-			return
-		}
+	if log := r.log.String(); strings.Contains(log, "DELETE") || !strings.Contains(log, "docs/pruner.md#several-relays-on-one-outbox") {
+		r.t.Errorf("the log offers a DELETE, or lacks the link:\n%s", log)
 	}
-	r.t.Fatalf("-check and the log do not print the same statement:\n%s", log)
+	page, err := os.ReadFile("../../../docs/pruner.md")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.paste(string(regexp.MustCompile(`(?m)^DELETE FROM outbox_relay .*`).Find(page)))
+}
+
+func TestPassThatAnUnlistedRelayHoldsBackDoesNotCountAsTheLastPass(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "polling")
+	r.writeKeys("a b c")
+	r.addSecondRelay("outbox", 1)
+	r.exec(`UPDATE outbox_pruner SET updated_at = '2020-01-01'`)
+	const overdue = `SELECT updated_at = '2020-01-01' FROM outbox_pruner`
+	r.refused(r.pass(impatient), replication.Transient, secondRelay)
+	r.want("2 3")
+	if !one[bool](r, overdue) {
+		t.Error("the failed pass would resolve OutboxPrunerOverdue")
+	}
+	r.exec(`UPDATE outbox_relay SET done = 3`)
+	r.mustPass()
+	if one[bool](r, overdue) {
+		t.Error("the successful pass is not recorded")
+	}
+}
+
+func TestSlowUnlistedRelayDoesNotFailThePass(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ before, after, left string }{
+		"new rows":  {`done = 1`, `done = 2`, "3 4"},
+		"late rows": {`done = 4, gap_lo = '{1}', gap_hi = '{3}'`, `gap_lo = '{2}'`, "2 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := keyedRig(t, "polling")
+			r.writeKeys("a b c d")
+			r.addSecondRelay("outbox", 0)
+			r.exec(`UPDATE outbox_relay SET `+tt.before+` WHERE name = $1`, secondRelay)
+			r.mustPass(func(c *prune.Config) {
+				c.Log = c.Log.Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+					if strings.Contains(message, "keeping expired rows of") {
+						r.exec(`UPDATE outbox_relay SET `+tt.after+` WHERE name = $1`, secondRelay)
+					}
+				}))
+			})
+			r.want(tt.left)
+		})
+	}
+}
+
+func TestUntrustedUnlistedRelayDoesNotFailThePassBeforeRowsExpire(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "polling")
+	r.writeKeys("a b")
+	r.addSecondRelay("outbox", 100)
+	r.mustPass(impatient, keepAnHour)
+	r.want("1 2")
+}
+
+func TestHealthyUnlistedRelayIsToBeListedForThePrunerOnly(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "polling")
+	r.writeKeys("a b")
+	r.addSecondRelay("outbox", 2)
+	r.passWithAlert(0)
+	r.wantWarning("pruner.slot.name")
 }
 
 func TestUnlistedRelayKeepsItsRowsUntilItIsRetired(t *testing.T) {
