@@ -14,7 +14,7 @@ const maxExamples = 5
 var errScanOrder = errors.New("the second scan returned other rows or another order than the first; use a condition without volatile functions, and run it again")
 
 func (a *audit) report(ctx context.Context) (*Report, error) {
-	report := &Report{Events: a.located, oneEvent: a.rows == 1 && !a.cfg.Full}
+	report := &Report{Events: a.located, oneEvent: a.rows == 1 && !a.cfg.Full, inGroups: a.inChunks && a.rows > a.cfg.chunkRows()}
 	if len(a.verdicts) > 0 {
 		var err error
 		if report.Repairs, err = a.explain(ctx, report); err != nil {

@@ -96,6 +96,7 @@ type Report struct {
 	OmittedOptions []string `json:"resend_omitted_options,omitempty"`
 
 	oneEvent          bool // the user has asked where one event is
+	inGroups          bool // the rows were not all compared at once
 	changedDeadLetter bool // a missing or undecidable event may be a dead letter whose row was corrected
 
 	openDeadLetters int // includes the listed ones that are missing or undecidable, as when Kafka has removed its copy

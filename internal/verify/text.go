@@ -83,6 +83,9 @@ func (r *Report) writeAudit(out io.Writer) error {
 	if slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return t.Matching > 1 && !t.OrderKnown }) {
 		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: that check needs a position column or -snapshot.order.by, and one table per topic.")
 	}
+	if r.inGroups {
+		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: without a writable TMPDIR, the rows were compared in groups.")
+	}
 	r.writeRanges(out)
 	return nil
 }
