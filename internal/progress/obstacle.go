@@ -75,7 +75,7 @@ func (s Store) FindObstacle(ctx context.Context, conn *pgx.Conn, row *Row) (none
 	if err != nil || now.Deleted <= row.State.Activity.Deleted && now.Storage == row.State.Activity.Storage {
 		return none, err
 	}
-	return Obstacle{Reason: fmt.Sprintf("rows were deleted from %s after the checkpoint", t.Name)}, nil
+	return Obstacle{Reason: fmt.Sprintf("rows were deleted from %s after the checkpoint, by a cleanup job or as discarded dead letters", t.Name)}, nil
 }
 
 // rolledBack reports that a release without checkpoints has streamed since this one stored its
@@ -89,7 +89,8 @@ func rolledBack(row *Row) bool {
 
 // AnchorDeleted is the obstacle of a table that has lost the last row of its checkpoint.
 func AnchorDeleted(t *cursor.Table) string {
-	return fmt.Sprintf("the last checkpointed row of %s was deleted, so a job other than outbox-pruner may also delete undelivered rows", t.Name)
+	return fmt.Sprintf("the last checkpointed row of %s was deleted; unless it was a discarded dead letter, "+
+		"a job other than outbox-pruner may also delete undelivered rows", t.Name)
 }
 
 // Unrecoverable is the error that exits with code 3, with the statement after which the next start continues.
@@ -114,7 +115,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 		advice += "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() +
 			"; let a relay with " + repair.Setting("slot.recover", "false") + " catch up, and stop it. "
 	}
-	return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptAllSQL())
+	return repair.SQL(problem(advice+"Only after that, let the next start send what the outbox still has"), s.acceptAllSQL())
 }
 
 // DoubtError explains a Row.Doubt.

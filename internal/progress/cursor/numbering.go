@@ -47,7 +47,9 @@ func (t *Table) Check(ctx context.Context, conn *pgx.Conn, c *Cursor, verified H
 	case highest > last || o.Highest > o.Last || o.HasAnchor() && !replaced && c.Anchor.Position > o.Last:
 		return &Reset{Mixed: true, Reason: fmt.Sprintf("sequence %s was set back to %d, but %s has rows up to position %d", t.Sequence, o.Last, t.Name, highest)}, nil
 	case replaced:
-		return &Reset{Resume: min(resume, o.Rows[0].Position-1), Reason: fmt.Sprintf("the row at position %d of %s is not the one that was delivered", o.Rows[0].Position, t.Name)}, nil
+		reason := fmt.Sprintf("the row at position %d of %s is not the one that was delivered, "+
+			"unless a row was updated and the newest was a discarded dead letter", o.Rows[0].Position, t.Name)
+		return &Reset{Resume: min(resume, o.Rows[0].Position-1), Reason: reason}, nil
 	}
 	reset := &Reset{Resume: min(resume, o.Last), Reason: fmt.Sprintf("sequence %s was set back from %d to %d", t.Sequence, c.Done, o.Last)}
 	if o.HasAnchor() {
