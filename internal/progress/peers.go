@@ -102,11 +102,11 @@ func (p Peers) Explain(problem, secondRelay string) error {
 			"For a second relay, %s", problem, strings.Join(names, " and "), dbstate.RenameRecipe, secondRelay)
 	}
 	former := stopped[0]
-	problem += fmt.Sprintf(", but the stopped relay %s was set up for the same outbox. If you renamed that relay, ", former.Name)
-	caution := " (see " + dbstate.RenameRecipe + "). A second relay must not do this; for one, " + secondRelay
+	problem += fmt.Sprintf(", but the stopped relay %s was set up for the same outbox. Only if you renamed that relay, ", former.Name)
+	caution := " (see " + dbstate.RenameRecipe + "). A second relay must not do this. If this is one, " + secondRelay
 	if former.HasSlot && !former.Resumable {
 		return &repair.Problem{
-			Err:   fmt.Errorf("%sonly its slot knows the waiting events, so restore its options", problem),
+			Err:   fmt.Errorf("%srestore its options, because its slot holds the waiting events", problem),
 			Start: repair.With("slot.name", former.Name).String(),
 			Then:  "keep that name, or rename the slot too" + caution,
 		}
