@@ -342,7 +342,9 @@ func TestAdviceToDeleteProgress(t *testing.T) {
 			f.configure("slot.name=$db")
 			f.leaveEventsWaiting()
 			out, _ := f.run("", "outbox-pruner", "-config", configFile, "-check")
-			f.paste(f.find(out, `DELETE FROM .*?;`))
+			f.find(out, "pruner.md#several-relays-on-one-outbox")
+			f.paste(strings.Replace(f.codeBlock("pruner.md", "Several relays on one outbox", "sql"), "analytics", "$db_new", 1))
+			f.require(`SELECT count(*) = 1 FROM outbox_relay`)
 			f.prune("-confirm.timeout=1s")
 		}},
 	})

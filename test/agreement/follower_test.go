@@ -144,14 +144,20 @@ func (f *follower) leaveEventsWaiting() {
 	f.writeSome()
 }
 
-// followPage executes the first shell block under a heading of the manual, with pairs of old and new text.
-func (f *follower) followPage(page, heading string, replacements ...string) {
+// codeBlock returns the first block in a language under a heading of the manual.
+func (f *follower) codeBlock(page, heading, language string) string {
 	f.t.Helper()
 	text, err := os.ReadFile("../../docs/" + page)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	script := f.find(string(text), "(?s)# "+heading+"\n.*?```sh\n(.*?)```")
+	return f.find(string(text), "(?s)# "+heading+"\n.*?```"+language+"\n(.*?)```")
+}
+
+// followPage executes a shell block of the manual, with pairs of old and new text.
+func (f *follower) followPage(page, heading string, replacements ...string) {
+	f.t.Helper()
+	script := f.codeBlock(page, heading, "sh")
 	out, code := f.run("", "bash", "-euc", f.names.Replace(strings.NewReplacer(replacements...).Replace(script)))
 	if fmt.Fprint(&f.printed, out); code != 0 {
 		f.t.Fatalf("exit code %d from:\n%s", code, script)

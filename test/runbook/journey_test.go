@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,15 +64,6 @@ func (j *journey) url(role string) string {
 func (j *journey) run(script string) {
 	j.t.Helper()
 	j.MustShell(j.variables + script)
-}
-
-func (j *journey) find(text, pattern string) string {
-	j.t.Helper()
-	found := regexp.MustCompile(pattern).FindString(text)
-	if found == "" {
-		j.t.Fatalf("nothing matches %q in:\n%s", pattern, text)
-	}
-	return found
 }
 
 // open makes the blocks of a section the next ones.

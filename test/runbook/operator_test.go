@@ -2,6 +2,7 @@ package runbook_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -242,6 +243,15 @@ func (o *operator) metric(name string) float64 {
 		}
 	}
 	return sum
+}
+
+func (o *operator) find(text, pattern string) string {
+	o.t.Helper()
+	found := regexp.MustCompile(pattern).FindString(text)
+	if found == "" {
+		o.t.Fatalf("nothing matches %q in:\n%s", pattern, text)
+	}
+	return found
 }
 
 func (o *operator) must(err error) {
