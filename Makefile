@@ -85,8 +85,8 @@ docs: ## Regenerate the generated parts of docs/ and deploy/
 
 # CI runs the next four targets after make check and make test.
 .PHONY: delivery
-delivery: prepare ## Run the tests of delivery, recovery, dead letters and exactly-once that make test leaves out
-	@$(TEST) -count=1 -skip $(call listed,test/quick.txt) $(DELIVERY)
+delivery: prepare ## Run the tests of delivery, recovery, dead letters, exactly-once and printed advice that make test leaves out
+	@$(TEST) -count=1 -skip $(call listed,test/quick.txt) $(DELIVERY) $(AND_TEST) -count=1 -run '^TestAdvice' ./test/agreement
 
 .PHONY: deployment
 deployment: ## Test that the alerts fire and that the chart renders
