@@ -42,7 +42,7 @@ func fillerWithoutSQL(set string) string {
 // Copies are the positions of the listed rows that seem to have a record in the dead-letter topic.
 type Copies struct {
 	All        cursor.Ranges
-	Duplicated cursor.Ranges // those with more than one
+	Duplicated []int64 // those with more than one, in the order of their first records
 }
 
 // WithoutFiller returns a state's closable positions without the filler, as the text of a multirange. It returns "" unless
@@ -54,15 +54,15 @@ func (s Store) WithoutFiller(ctx context.Context, conn *pgx.Conn, state *Redrive
 			SELECT o.%[1]s::int8 FROM %[2]s o WHERE o.%[1]s >= lower(listed.r) AND o.%[1]s < upper(listed.r) ORDER BY o.%[1]s) found(at)) numbered
 		GROUP BY island) runs)`, replication.Quote(s.Position), state.TableSQL, deadSQL)
 	// The guesses are that none, all, or all used ones of the positions without a row were discarded dead letters.
-	// Duplicates may or may not have been subtracted from the checksum.
+	// A duplicate was subtracted only if its original was stored, which a crash prevents from some record on.
 	sql := fmt.Sprintf(`SELECT ($3::text::int8multirange - filler)::text FROM %s p,
 			LATERAL (SELECT %s - %s OFFSET 0) v(vacant),
 			LATERAL (VALUES ('{}'::int8multirange), (vacant), (vacant - %s)) guess(discarded),
 			LATERAL (SELECT %s - %s - $1::text::int8multirange - discarded OFFSET 0) rest(filler)
-		WHERE %s - %s IN (0, %s) LIMIT 1`,
+		WHERE %s - %s IN (SELECT 0 UNION ALL SELECT sum(%s) OVER (ORDER BY n) FROM unnest($2::int8[]) WITH ORDINALITY duplicate(at, n)) LIMIT 1`,
 		s.rowsSQL(), deadSQL, withRows, unusedSQL, deadSQL, unnumberedSQL,
-		checksumSQL("filler"), fillerSQL, checksumSQL("$2::text::int8multirange"))
-	err := conn.QueryRow(ctx, sql, string(copies.All.Multirange()), string(copies.Duplicated.Multirange()), state.Closable).Scan(&positions)
+		checksumSQL("filler"), fillerSQL, checksumSQL("multirange(int8range(at, at + 1))"))
+	err := conn.QueryRow(ctx, sql, string(copies.All.Multirange()), copies.Duplicated, state.Closable).Scan(&positions)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return "", fmt.Errorf("compare the open dead letters of %s with the dead-letter topic: %w", state.TableSQL, err)
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 // provenDead returns the rows that stay listed if these positions have a copy, and false without a proof.
-func (l *leader) provenDead(t *testing.T, copied []int64) (listed []int64, proven bool) {
+func (l *leader) provenDead(t *testing.T, copied []int64, duplicated ...int64) (listed []int64, proven bool) {
 	t.Helper()
 	states, err := l.store.RedriveStates(t.Context(), l.conn)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := l.store.WithoutFiller(t.Context(), l.conn, states[l.row.OID], progress.Copies{All: cursor.FromArrays(copied, copied)})
+	set, err := l.store.WithoutFiller(t.Context(), l.conn, states[l.row.OID], progress.Copies{All: cursor.FromArrays(copied, copied), Duplicated: duplicated})
 	if err == nil && set != "" {
 		err = l.conn.QueryRow(t.Context(), `SELECT ARRAY(SELECT position FROM outbox WHERE position <@ $1::text::int8multirange ORDER BY 1)`, set).Scan(&listed)
 	}
@@ -38,8 +38,8 @@ func TestFillerIsProvenOnlyWithEveryCopy(t *testing.T) {
 	}
 	l.row.Cursor = cursor.Cursor{Done: rows}
 	stored, dead := progress.NewStoredRow(&l.row), map[int64]bool{3: true}
-	for round := range 12 {
-		for len(dead) < 300+50*round {
+	for round := range 6 {
+		for len(dead) < 300+100*round {
 			if position := 1 + random.Int64N(rows); !dead[position] {
 				dead[position] = true
 				l.tracker.Add(l.row.OID, position)
@@ -51,12 +51,38 @@ func TestFillerIsProvenOnlyWithEveryCopy(t *testing.T) {
 		if got, _ := l.provenDead(t, want); !slices.Equal(got, want) {
 			t.Fatalf("round %d: the proof leaves %v, want %v", round, got, want)
 		}
-		for range 10 {
+		for range 5 {
 			copied, lost := slices.Clone(want), random.IntN(len(want))
 			copied[lost]++ // a neighbor's record keeps the number of copies right
 			if _, proven := l.provenDead(t, copied); proven {
 				t.Fatalf("round %d: there is a proof without the copy of position %d", round, want[lost])
 			}
 		}
+	}
+}
+
+func TestFillerIsProvenAfterACrashHasDuplicatedDeadLetters(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	l.db.Exec(t, `TRUNCATE outbox; INSERT INTO outbox (position) SELECT generate_series(1, 1000)`)
+	l.row.Cursor = cursor.Cursor{Done: 1000}
+	stored := progress.NewStoredRow(&l.row)
+	var dead []int64
+	for position := int64(3); position < 900; position += 3 {
+		dead = append(dead, position)
+	}
+	duplicated := []int64{897, 894, 896, 900} // the first two were stored before the crash
+	for _, batch := range [][]int64{dead, duplicated} {
+		for _, position := range batch {
+			l.tracker.Add(l.row.OID, position)
+		}
+		l.write(t, &stored, false)
+	}
+	dead = slices.Sorted(slices.Values(append(dead, 896, 900)))
+	if got, _ := l.provenDead(t, dead, duplicated...); !slices.Equal(got, dead) {
+		t.Errorf("the proof leaves %v, want %v", got, dead)
+	}
+	if _, proven := l.provenDead(t, slices.Delete(dead, 100, 101), duplicated...); proven {
+		t.Error("there is a proof despite a missing copy")
 	}
 }

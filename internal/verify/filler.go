@@ -1,7 +1,9 @@
 package verify
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
@@ -34,53 +36,77 @@ func (d *Database) UnlistFiller(ctx context.Context, cfg Config) error {
 
 // unlistFillerOf makes two guesses. Ids identify corrected rows, and content tells apart the tables or relays that share ids.
 func (d *Database) unlistFillerOf(ctx context.Context, t *sourceTable, index *copyIndex) error {
-	var byID, byContent progress.Copies
+	byID, byContent := guess{duplicated: map[uint32]int64{}}, guess{duplicated: map[uint32]int64{}}
 	all := *t
 	all.listed = t.recorded.Positions // the checksum also covers the positions that cannot be closed yet
 	err := d.scanTable(ctx, &all, replication.Selection{Where: all.listedSQL(), OrderBy: t.PositionColumn}, func(row *Row) error {
 		index.meter.countRow()
 		id := index.hasher.id(row.idHeader())
-		addCopies(&byID, row, index.byID[id])
-		addCopies(&byContent, row, index.byContent[id^uint64(index.deadLetterOf(row))])
+		byID.add(row, index.byID[id])
+		byContent.add(row, index.byContent[id^uint64(index.deadLetterOf(row))])
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	for _, guess := range []progress.Copies{byID, byContent} {
-		proven, err := d.store().WithoutFiller(ctx, d.snapshot.Conn(), t.recorded, guess)
+	for _, g := range []guess{byID, byContent} {
+		proven, err := d.store().WithoutFiller(ctx, d.snapshot.Conn(), t.recorded, g.copies())
 		if err != nil {
 			return err
 		}
 		if proven != "" {
-			t.listed, t.copied = proven, guess.All
+			t.listed, t.copied = proven, g.all
 			break
 		}
 	}
 	return nil
 }
 
-func addCopies(copies *progress.Copies, row *Row, count int) {
-	at := positions.Range{Lo: row.OpenAt, Hi: row.OpenAt}
-	if count > 0 {
-		copies.All.Add(at)
+// eventCopies describes the records of one event. The zero value means none.
+type eventCopies struct {
+	first      uint32 // counts the records that were read, from 1
+	duplicated bool
+}
+
+func (s eventCopies) with(record uint32) eventCopies {
+	return eventCopies{first: cmp.Or(s.first, record), duplicated: s.first != 0}
+}
+
+// guess collects the rows that have a record.
+type guess struct {
+	all        positions.Ranges
+	duplicated map[uint32]int64 // positions, by eventCopies.first
+}
+
+func (g *guess) add(row *Row, seen eventCopies) {
+	if seen.first != 0 {
+		g.all.Add(positions.Range{Lo: row.OpenAt, Hi: row.OpenAt})
 	}
-	if count > 1 {
-		copies.Duplicated.Add(at)
+	if seen.duplicated {
+		g.duplicated[seen.first] = row.OpenAt
 	}
 }
 
-// copyIndex counts the records of the dead-letter topic, for up to maxMarks ids.
+func (g *guess) copies() progress.Copies {
+	copies := progress.Copies{All: g.all}
+	for _, first := range slices.Sorted(maps.Keys(g.duplicated)) {
+		copies.Duplicated = append(copies.Duplicated, g.duplicated[first])
+	}
+	return copies
+}
+
+// copyIndex has the records of the dead-letter topic, for up to maxMarks ids.
 type copyIndex struct {
 	matcher
 	meter     meter
-	byID      map[uint64]int
-	byContent map[uint64]int // of this relay, by id and content
+	records   uint32
+	byID      map[uint64]eventCopies
+	byContent map[uint64]eventCopies // of this relay, by id and content
 }
 
 // readCopies returns what it has read even with an error.
 func readCopies(ctx context.Context, cfg Config) (*copyIndex, error) {
-	index := &copyIndex{matcher: newMatcher(cfg), meter: newMeter(cfg.Progress), byID: map[uint64]int{}, byContent: map[uint64]int{}}
+	index := &copyIndex{matcher: newMatcher(cfg), meter: newMeter(cfg.Progress), byID: map[uint64]eventCopies{}, byContent: map[uint64]eventCopies{}}
 	census, err := newCensus(ctx, cfg)
 	if err != nil {
 		return index, err
@@ -94,10 +120,12 @@ func (c *copyIndex) add(p kafkaread.Partition, offset int64, rec *router.Record)
 		return
 	}
 	d := c.newDeadLetter(p, offset, rec)
-	c.byID[d.id]++
+	c.records++
+	c.byID[d.id] = c.byID[d.id].with(c.records)
 	if !d.foreign {
 		for _, content := range slices.Compact([]uint32{d.asRecord, d.asRow}) {
-			c.byContent[d.id^uint64(content)]++
+			key := d.id ^ uint64(content)
+			c.byContent[key] = c.byContent[key].with(c.records)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (r *rig) compact(cluster *kafkaserver.Cluster, topic string, records int, w
 		}
 		defer reader.Close()
 		left, err := reader.Written(ctx)
-		if err == nil && int(left) > records {
+		if err == nil && left > records {
 			return fmt.Errorf("it has %d records", left)
 		}
 		return err
