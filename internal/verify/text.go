@@ -200,6 +200,9 @@ func (r *Report) writeRepairs(w io.Writer) {
 	if len(r.Repairs) == 0 {
 		return
 	}
+	if r.Total.Missing > 0 {
+		fmt.Fprintln(w, "Rows from before the relay's first start can count as missing too. If they must not be sent, exclude them in the condition of -verify first.")
+	}
 	if r.Total.Different > 0 {
 		fmt.Fprintln(w, "A different event means that its row was updated, or that it was sent with other options. Check the options first.")
 	}
