@@ -2,6 +2,7 @@ package progress
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,6 +80,9 @@ func (p Peers) IsSetUp() bool { return p.self.Name != "" }
 // HasRun reports whether a relay of this name has used its progress rows.
 func (p Peers) HasRun() bool { return p.self.HasRun }
 
+// Polls reports whether this relay's progress is in polling mode.
+func (p Peers) Polls() bool { return p.self.Resumable && !p.self.AwaitsSlot }
+
 // HasOthers reports whether this relay is new to an outbox that has other relays.
 func (p Peers) HasOthers() bool { return len(p.others) > 0 }
 
@@ -111,12 +115,14 @@ func (p Peers) Explain(problem, secondRelay string) error {
 			Then:  "keep that name, or rename the slot too" + caution,
 		}
 	}
+	problem += "keep its checkpoint, or the waiting events are skipped"
 	then := "start the relay"
 	if former.HasSlot {
+		problem += ". Only its slot has deleted rows and logical messages, so if any may be waiting, follow " + dbstate.RenameRecipe + " instead"
 		then += ", and once it has caught up, drop slot " + former.Name + ", which retains WAL"
 	}
 	return &repair.Problem{
-		Err:  fmt.Errorf("%skeep its checkpoint, or the waiting events are skipped", problem),
+		Err:  errors.New(problem),
 		SQL:  p.renameSQL(former),
 		Then: then + caution,
 	}

@@ -88,7 +88,7 @@ func (p *planner) checkPublicationName() error {
 // checkSharedPublication rejects a new relay whose first start another reader's publication makes unprovable. Its setup would fail
 // anyway, but would leave progress rows that deny the first start even after the name is corrected.
 func (p *planner) checkSharedPublication() error {
-	if !p.streams() || p.publication == nil || p.CreatesSlot || !p.isUnknown() || p.isFirstStart() || p.publication.Comment == dbstate.CommentNoSlot {
+	if !p.streams() || p.publication == nil || p.CreatesSlot || !p.isUnknown() || p.first || p.publication.Comment == dbstate.CommentNoSlot {
 		return nil
 	}
 	problem := fmt.Sprintf("publication %q already exists without replication slot %q", p.Script.Publication, p.Script.Name)

@@ -126,13 +126,13 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	p := &planner{Config: c, Facts: f, granted: map[privilege]bool{}, createdSchemas: map[string]bool{}}
 	err := errors.Join(p.checkApplications(), p.checkShards(), p.chooseOutboxes())
 	if err == nil {
+		p.tracked = p.tracksPositions()
+		p.first = p.isFirstStart()
 		err = errors.Join(p.checkNames(), p.checkLayout(), p.checkNamesAreFree())
 	}
 	if err != nil {
 		return nil, &replication.Problem{Class: replication.Configuration, Reason: "setup", Err: err}
 	}
-	p.tracked = p.tracksPositions()
-	p.first = p.isFirstStart()
 	p.choosePruners()
 	p.checkServer()
 	p.planRoles()
@@ -288,6 +288,7 @@ func (p *planner) describeResult() {
 	}
 	switch {
 	case p.slot.State == dbstate.SlotUsable || p.first:
+	case p.slot.State == dbstate.SlotMissing && p.peers.Polls(): // the switch to replication creates the slot
 	case p.slot.State == dbstate.SlotMissing && p.CreatesSlot:
 		p.warn("replication slot %q is missing, and the options let the relay create it. Unless it has a checkpoint or takes a snapshot, "+
 			"the events written before its start are not sent", p.Script.Name)
