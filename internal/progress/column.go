@@ -3,6 +3,7 @@ package progress
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -30,6 +31,10 @@ func (row *Row) CountsRival(ctx context.Context, conn *pgx.Conn, t *cursor.Table
 	tracked, err := dbstate.TrackedColumn(ctx, conn, row.OID, DefaultPosition)
 	if err != nil || tracked == t.Position || (row.Anchor == nil && row.State.Predating > 0) {
 		return false, err
+	}
+	// A relay that is behind stores progress after the next row was written. Then only another row in the anchor's place is evidence.
+	if row.State.Head.Position > row.Done || slices.ContainsFunc(row.State.Backlog, func(s Sighting) bool { return s.Position > row.Done }) {
+		return row.Anchor != nil && slices.ContainsFunc(seen.Rows, func(r cursor.ObservedRow) bool { return r.Position == row.Anchor.Position }), nil
 	}
 	// The setup starts after the last existing row, and a relay that has caught up stays there. So the next row is newer than the progress.
 	var older bool
