@@ -167,12 +167,13 @@ func (j *judge) checkShards() {
 	}
 	if len(missing) > 0 {
 		err := replication.Configuration.Problem("shards_incomplete",
-			"%d of %d shards have no publication, so their new events are not relayed", len(missing), j.cfg.Shard.Count)
+			"%d of %d shards have no publication, so their new events are not relayed. If %s was changed, restore the previous value instead "+
+				"of the following steps", len(missing), j.cfg.Shard.Count, repair.Option("publication.name"))
 		j.note("shards", j.Publication == nil || j.Slot == nil, &replication.Remedy{
 			Err: err,
 			SQL: missing,
 			Then: "drop the slots of those shards, which cannot be read across the gap, and start their relays once with " +
-				repair.Setting("snapshot.mode", "when_needed"),
+				repair.Setting("snapshot.mode", "when_needed") + ", which resends their rows that are still in the table",
 		})
 	}
 	for _, member := range j.cfg.otherShards() {

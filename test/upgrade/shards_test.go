@@ -192,6 +192,22 @@ func TestFirstShardCreatesAllSlotsButNeverRecreatesOne(t *testing.T) {
 	}
 }
 
+func TestAdviceForShardsWithoutPublications(t *testing.T) {
+	t.Parallel()
+	d, next := newDeployment(t), current(t)
+	d.stop(t, d.startShards(t, next, 2)...)
+	d.relay(t, next, shardArgs(1, 2, "-publication.name=mistyped")...).MustEnd(t, exitConfiguration, "restore the previous value")
+
+	d.Exec(t, `DROP PUBLICATION outbox_relay_1_of_2`)
+	d.writeEvents(t)
+	d.relay(t, next, shardArgs(1, 2)...).MustEnd(t, exitConfiguration, "when_needed, which resends")
+	d.followAdvice(t, exitConfiguration, "have no publication", shardArgs(1, 2)...)
+	d.Exec(t, `SELECT pg_drop_replication_slot($1)`, d.slot+"_1_of_2")
+	d.relay(t, next, shardArgs(1, 2, "-snapshot.mode=when_needed")...).Streaming(t)
+	d.relay(t, next, shardArgs(0, 2)...).Streaming(t)
+	d.requireDelivered(t)
+}
+
 // The first relay died after creating its own slot. The next one to start belongs to another shard.
 func TestInterruptedFirstStartOfShardsIsCompleted(t *testing.T) {
 	t.Parallel()
