@@ -113,6 +113,12 @@ func TestAdviceAfterARename(t *testing.T) {
 			rename(f)
 			f.find(f.prune().cause, "no rows are deleted")
 		}},
+		{name: "waiting rows were deleted", sql: numberedOutbox, commit: func(f *follower) {
+			rename(f)
+			f.paste(`DELETE FROM outbox WHERE position > (SELECT done FROM outbox_relay)`)
+			f.find(f.requireFailure(), `(?s)deleted.*recipes.md#renaming-a-relay.*UPDATE`)
+			f.followPage("recipes.md", "Renaming a relay", "old=outbox_relay", "old=$db", "new=shop_relay", "new=$db_new")
+		}},
 		{name: "recipe", sql: numberedOutbox, commit: byRecipe},
 		{name: "recipe for polling", sql: plainOutbox, options: []string{polling}, commit: byRecipe},
 		{name: "recipe without a position", sql: plainOutbox, commit: byRecipe},
@@ -146,6 +152,12 @@ func TestAdviceForASecondRelay(t *testing.T) {
 			f.stopRelay(f.runRelay())
 			f.configure(newName)
 			f.paste(`SELECT pg_create_logical_replication_slot('$db_new', 'pgoutput')`)
+			f.requireSetup(0)
+			f.writeSome()
+		}},
+		{name: "shared publication before the first event", commit: func(f *follower) {
+			f.requireSetup(0)
+			f.configure(newName)
 			f.requireSetup(0)
 			f.writeSome()
 		}},
@@ -240,7 +252,34 @@ func TestAdviceAboutThePositionColumn(t *testing.T) {
 			mistakes = append(mistakes, mistake{name: name + " with " + mode, sql: serialIDOutbox, options: []string{mode}, commit: commit})
 		}
 	}
+	mistakes = append(mistakes, mistake{name: "dropped during a backlog", sql: serialIDOutbox, options: []string{polling}, commit: func(f *follower) {
+		f.leaveEventsWaiting()
+		f.storeBacklog()
+		f.paste(`ALTER TABLE outbox DROP position`)
+		f.configure(positionIsID)
+		out, _ := f.setup("$owner")
+		f.find(out, otherColumn)
+		f.followPage("design/setup.md", "Changing the position column", "relay=outbox_relay", "relay=$db", "last=500", fmt.Sprint("last=", f.past))
+	}})
 	followAll(t, mistakes)
+}
+
+func TestAdviceSparesAHealthyRelay(t *testing.T) {
+	followAll(t, []mistake{
+		{name: "backlog in a pruned table that has lost a column", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
+			f.paste(`ALTER TABLE outbox ADD sent_at timestamptz; ALTER TABLE outbox DROP sent_at`)
+			f.stopRelay(f.runRelay())
+			f.paste(`DELETE FROM outbox`)
+			f.writeSome()
+			f.storeBacklog()
+			f.forbid(f.check("outbox-relay", f.args...).output, otherColumn)
+		}},
+		{name: "switch from polling", sql: plainOutbox, options: []string{polling}, commit: func(f *follower) {
+			f.leaveEventsWaiting()
+			f.configure("mode=replication")
+			f.forbid(f.requireSetup(0), "is missing")
+		}},
+	})
 }
 
 func TestAdviceAboutSlots(t *testing.T) {
@@ -359,6 +398,12 @@ func TestAdviceToUpdateProgress(t *testing.T) {
 			prediction := f.check("outbox-relay", f.args...)
 			f.repair(prediction.errors())
 		}},
+		{name: "mixed modes", sql: numberedOutbox + `; CREATE TABLE other (LIKE outbox INCLUDING ALL)`,
+			options: []string{"table.include.list=public.outbox,public.other"}, commit: func(f *follower) {
+				f.leaveEventsWaiting()
+				f.paste(`UPDATE outbox_relay SET mode = 'polling' WHERE outbox = 'other'::regclass`)
+				f.takeFirstRemedy(f.find(f.requireFailure(), `(?s)different modes.*`))
+			}},
 		{name: "invalid state of the pruner", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
 			f.leaveEventsWaiting()
 			f.paste(`INSERT INTO outbox_pruner (name, state) VALUES ('public.outbox', '[]')`)
@@ -411,6 +456,12 @@ func TestAdviceCanBePasted(t *testing.T) {
 			f.require(`SELECT bool_and(tableowner = '$other') FROM pg_tables WHERE schemaname = 'public'`)
 			f.writeSome()
 			f.requireSetup(0)
+		}},
+		{name: "removal of the pruner", options: []string{"pruner.database.user=$other"}, commit: func(f *follower) {
+			f.paste(`CREATE ROLE $other LOGIN`)
+			f.requireSetup(0)
+			f.paste(strings.ReplaceAll(f.codeBlock("pruner.md", "A separate role", "sql"), " outbox_pruner", " $other"))
+			f.require(`SELECT to_regrole('$other') IS NULL`)
 		}},
 		{name: "repairs of -check", commit: func(f *follower) {
 			f.requireSetup(0)

@@ -144,6 +144,14 @@ func (f *follower) leaveEventsWaiting() {
 	f.writeSome()
 }
 
+// storeBacklog lets a polling relay store its progress without delivering the waiting events: their topic's name is too long.
+func (f *follower) storeBacklog() {
+	usual := f.args
+	f.args = append(slices.Clone(usual), "-route.topic.replacement", strings.Repeat("x", 248)+"${routedByValue}")
+	f.launch().MustEnd(f.t, 3)
+	f.args = usual
+}
+
 // codeBlock returns the first block in a language under a heading of the manual.
 func (f *follower) codeBlock(page, heading, language string) string {
 	f.t.Helper()
