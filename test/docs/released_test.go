@@ -17,14 +17,20 @@ var answers = map[string][]string{
 	"docs/avro.md":                    {"## Protobuf with a schema registry"},
 	"docs/compatibility.md":           {"Debezium"},
 	"docs/configuration.md":           {"## outbox-relay", "## outbox-pruner"},
+	"docs/design/audit.md":            {"## Resending dead letters"},
+	"docs/design/setup.md":            {"## Changing the position column", "## A publication without its slot"},
 	"docs/go.md":                      {"## Embedding"},
 	"docs/incidents.md":               {"## An event cannot be sent", "### Skipping an event", "## Dead letters"},
 	"docs/kafka.md":                   {"kafka-cluster:Connect"},
 	"docs/limits.md":                  {"-max.row.size", "## Memory and queues"},
 	"docs/metrics.md":                 {"outbox_relay_ready", "outbox_pruner_rows_deleted_total"},
 	"docs/migrating-from-debezium.md": {"## A connector that uses decoderbufs"},
+	"docs/outbox-table.md":            {"## Older rows that do not fit"},
+	"docs/polling.md":                 {"## Changing or replacing the table"},
 	"docs/postgresql.md":              {"design/sessions.md"},
+	"docs/pruner.md":                  {"## Rows without proof", "## Several relays on one outbox"},
 	"docs/recipes.md":                 {"## Adding an aggregate type", "## Partitioning an existing outbox"},
+	"docs/recovery.md":                {"## Manual recovery"},
 	"docs/runbook.md":                 {"### OutboxRelaySlotLost", "recovery.md#manual-recovery"},
 	"docs/sharding.md":                {"## Migrating to one slot", "## Changing the shard count"},
 	"docs/upgrading.md":               {"sharding.md#migrating-to-one-slot"},
@@ -57,7 +63,7 @@ func TestNamedPagesAndSectionsExist(t *testing.T) {
 			if sections := read(t, page).anchors(); section != "" && !sections[section] {
 				t.Errorf("%s names %s: there is no such section", version, target)
 			}
-			if version != current && answers[page] == nil {
+			if answers[page] == nil {
 				t.Errorf("%s names %s: add what its readers need to answers", version, page)
 			}
 		}
