@@ -1,0 +1,50 @@
+package prune_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// beforeFreshXID is a tracer that is called before the pruner allocates a transaction ID. A pass first does so
+// between reading the catalog and choosing the transactions to prove.
+type beforeFreshXID func()
+
+func (do beforeFreshXID) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
+	if strings.Contains(query.SQL, "pg_current_xact_id()") {
+		do()
+	}
+	return ctx
+}
+
+func (beforeFreshXID) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+// The slot confirms the row's transaction without having carried the row. Only a second look at the catalog shows that.
+func TestRowThatIsUnpublishedDuringAPassIsKept(t *testing.T) {
+	t.Parallel()
+	r := started(t, alone(t), tableDDL)
+	config, err := pgx.ParseConfig(r.db.DSN)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.Tracer = beforeFreshXID(sync.OnceFunc(func() {
+		r.exec(`ALTER PUBLICATION pub DROP TABLE outbox`)
+		r.insert(1)
+		r.exec(`ALTER PUBLICATION pub ADD TABLE outbox`)
+		r.settle()
+	}))
+	traced := replication.Config{ApplicationName: "pruner", Connect: func() (*pgx.ConnConfig, error) { return config.Copy(), nil }}
+
+	r.mustPass(func(c *prune.Config) { c.Connect = traced.Dial })
+	r.want("1")
+
+	r.insert(2)
+	r.mustPass()
+	r.want("1")
+}
