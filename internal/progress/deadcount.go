@@ -47,15 +47,17 @@ func (s Store) CountOpen(ctx context.Context, conn *pgx.Conn, set OpenSet) (coun
 
 // ForgetDeleted removes OpenCount.Deleted from a table's progress row. Such ranges would otherwise accumulate until
 // new ones must be joined, and would mark other rows after a reset of the sequence.
+//
+// A list with filler is removed only as a whole. It is unknown which deleted positions are in the checksum, and one that
+// stayed there could hide a dead letter that reuses the position.
 func (s Store) ForgetDeleted(ctx context.Context, conn *pgx.Conn, table uint32, deleted string) error {
 	s.Outbox = table
 	// A commit that waits for a standby would keep the row locked, and block the checkpoint. Losing this one is harmless.
 	tx := pgsession.Tx{LockTimeout: countLockTimeout, Settings: pgsession.Settings{"synchronous_commit": "local"}}
-	state := withDeadSQL("state", deadChange{
-		positions: deadSQL + " - $1::text::int8multirange",
-		filler:    fillerWithoutSQL("$1::text::int8multirange * " + unusedSQL),
-	})
-	if err := tx.Exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+state+` WHERE `+s.mineSQL(), deleted); err != nil {
+	const rest = deadSQL + " - $1::text::int8multirange"
+	sql := `UPDATE ` + s.Table.SQL() + ` p SET state = ` + withDeadSQL("state", deadChange{positions: rest, filler: "0"}) +
+		` WHERE ` + s.mineSQL() + ` AND (` + fillerSQL + ` IS NULL OR isempty(` + rest + `))`
+	if err := tx.Exec(ctx, conn, sql, deleted); err != nil {
 		return fmt.Errorf("remove deleted dead letters from %s: %w", s.Table, err)
 	}
 	return nil

@@ -18,8 +18,14 @@ import (
 // sum, and a set of positions with that sum has none. This lets a redrive guess the filler from a dead-letter topic that
 // it cannot trust: if a copy is missing for any reason, the guess includes a dead letter, and its checksum differs.
 
-// fillerSQL is NULL if no filler is known. An earlier release can empty the list and leave the checksum behind.
-const fillerSQL = `CASE WHEN NOT isempty(` + deadSQL + `) THEN (p.state ->> 'filler')::numeric END`
+// fillerSQL is NULL if no filler is known, or if the checksum belongs to another list.
+var fillerSQL = `nullif(split_part(p.state ->> 'filler', ` + listTagSQL(deadSQL) + `, 2), '')::numeric`
+
+// listTagSQL returns the prefix that ties a checksum to its list. An earlier release can unlist filler and leave the
+// checksum behind, and a later dead letter at such a position would not be subtracted.
+func listTagSQL(list string) string {
+	return `left(encode(sha256((` + list + ` - ` + unnumberedSQL + `)::text::bytea), 'hex'), 16) || ':'`
+}
 
 // unusedSQL guesses the listed positions that never had a row, as after a rollback. It omits the ends of each range,
 // because the relay also records some deleted rows as skipped.

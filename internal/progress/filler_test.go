@@ -86,3 +86,58 @@ func TestFillerIsProvenAfterACrashHasDuplicatedDeadLetters(t *testing.T) {
 		t.Error("there is a proof despite a missing copy")
 	}
 }
+
+// After a reset of the sequence, a position that was filler can belong to an event that was never delivered.
+func TestFormerFillerCannotHideADeadLetter(t *testing.T) {
+	t.Parallel()
+	const joined, filler = "{[1000,1003)}", 1001
+	for name, unlist := range map[string]func(*testing.T, *leader){
+		"the leader forgets deleted rows": func(t *testing.T, l *leader) {
+			if err := l.store.ForgetDeleted(t.Context(), l.conn, l.row.OID, joined); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"a redrive of release 7 closes them": func(t *testing.T, l *leader) {
+			l.db.Exec(t, `UPDATE outbox_relay SET state = state || jsonb_build_object('dead', (state ->> 'dead')::int8multirange - '`+joined+`')`+mine)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLeader(t)
+			l.db.Exec(t, `TRUNCATE outbox; INSERT INTO outbox (position) SELECT generate_series(1, 999)`)
+			l.row.Cursor = cursor.Cursor{Done: filler + 1}
+			stored := progress.NewStoredRow(&l.row)
+			var copied []int64
+			for n := range int64(199) {
+				copied = append(copied, 3+3*n)
+			}
+			for _, position := range append([]int64{filler - 1, filler + 1}, copied...) {
+				l.tracker.Add(l.row.OID, position)
+			}
+			l.write(t, &stored, false)
+			unlist(t, l)
+
+			l.db.Exec(t, `INSERT INTO outbox (position) VALUES (1001)`)
+			l.tracker.Add(l.row.OID, filler)
+			l.write(t, &stored, false)
+			if listed, proven := l.provenDead(t, copied); proven && !slices.Contains(listed, filler) {
+				t.Error("a dead letter without a copy counts as filler")
+			}
+		})
+	}
+}
+
+func TestJoinedRangesAreForgottenOnceAllTheirRowsAreDeleted(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	stored := progress.NewStoredRow(&l.row)
+	for n := range int64(300) {
+		l.tracker.Add(l.row.OID, 3+3*n)
+	}
+	l.write(t, &stored, false)
+	if err := l.store.ForgetDeleted(t.Context(), l.conn, l.row.OID, "{[3,901)}"); err != nil {
+		t.Fatal(err)
+	}
+	l.requireKey(t, "dead", "absent")
+	l.requireKey(t, "filler", "absent")
+}
