@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,13 +36,18 @@ type Summary struct {
 var ErrUnreadable = errors.New("the progress table cannot be read")
 
 // Summarize reads what the relay's rows say as a whole. It is the zero Summary without a progress table.
-func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ error) {
+func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (Summary, error) {
+	return s.summarize(ctx, conn, ToWrite) // a relay that only reads now will write next
+}
+
+// summarize advises the privileges for a need if it cannot read the table.
+func (s Store) summarize(ctx context.Context, conn *pgx.Conn, need Need) (sum Summary, _ error) {
 	access, err := ReadAccess(ctx, conn, s.Table, "")
 	if err != nil || !access.Exists {
 		return Summary{}, err
 	}
-	if access.Check(ToRead) != nil {
-		return Summary{}, Misconfigured(fmt.Errorf("%w: %w", ErrUnreadable, access.Check(ToWrite)))
+	if denied := access.Check(ToRead); denied != nil {
+		return Summary{}, Misconfigured(fmt.Errorf("%w: %w", ErrUnreadable, cmp.Or(access.Check(need), denied)))
 	}
 	fresh, recovery, dead := "fresh", "false", "false"
 	if access.Migrated {
@@ -73,7 +79,9 @@ func (s Store) Summarize(ctx context.Context, conn *pgx.Conn) (sum Summary, _ er
 
 // ModeOf connects and returns the mode of the progress rows.
 func ModeOf(ctx context.Context, cfg Config) (Mode, error) {
-	summary, err := pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, StoreOf(&cfg).Summarize)
+	summary, err := pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, func(ctx context.Context, conn *pgx.Conn) (Summary, error) {
+		return StoreOf(&cfg).summarize(ctx, conn, ToPrune) // like the pruner, an audit needs only SELECT
+	})
 	return summary.Mode, err
 }
 
