@@ -138,6 +138,15 @@ func TestUncertainColumnsStopAtTheOldRow(t *testing.T) {
 		r.stream(t, ignoreMissing, regionHeader) // the manual's remedy for a column that is really new
 		r.requireEvents(t, "r1 k x", "r2 k x north")
 	})
+	t.Run("one column added, and an unrelated one dropped", func(t *testing.T) {
+		t.Parallel()
+		r := newRig(t, outboxTable, `ALTER TABLE outbox ADD unused text, ADD note text`)
+		r.stream(t).Stop(t)
+		execAt(t, r.db.DSN, eventIn("outbox", "r1"), addRegion+`, DROP unused`, eventIn("outbox", "r2"))
+		r.launch(t, regionHeader).MustEnd(t, exitConfig, blame, previousOptions, "would omit a new field from later rows")
+		r.stream(t, ignoreMissing, regionHeader)
+		r.requireEvents(t, "r1 k x", "r2 k x north")
+	})
 	t.Run("last column replaced", func(t *testing.T) {
 		t.Parallel()
 		r := newRig(t, outboxTable, `ALTER TABLE outbox ADD secret text DEFAULT 'private'`)

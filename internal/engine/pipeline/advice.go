@@ -85,7 +85,7 @@ func (o Origin) skipOptions(at Place, id []byte) repair.Options {
 // olderRowAdvice is the remedy for a row in the WAL that does not fit the options, although its table does. The other
 // remedies can lose a value or an event, so they are only in the manual, with their conditions.
 const olderRowAdvice = ". Restart with the options from before the column change until these rows are relayed; the events remain in the slot. " +
-	"If no options fit the rows, see docs/outbox-table.md#older-rows-that-do-not-fit"
+	"If those options do not fit, or would omit a new field from later rows, see docs/outbox-table.md#older-rows-that-do-not-fit"
 
 // wrongOptionsAdvice is the remedy for options that fit neither a row in the WAL nor its table.
 func wrongOptionsAdvice(mismatch error) string {
