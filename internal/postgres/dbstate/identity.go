@@ -22,16 +22,18 @@ const HasIdentitySQL = `(WITH RECURSIVE family (oid) AS (
 		SELECT c.oid UNION SELECT h.inhrelid FROM pg_catalog.pg_inherits h JOIN family ON h.inhparent = family.oid)
 	SELECT bool_and((m.relreplident = 'f' AND m.relkind = 'r' OR i.indrelid IS NOT NULL)
 		AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute a
-			WHERE a.attrelid = m.oid AND a.attgenerated <> '' AND NOT a.attisdropped
-				AND (m.relreplident = 'f' OR a.attnum = ANY (i.indkey))
-				AND current_setting('server_version_num')::int / 10000 >= 18))
+			WHERE a.attrelid = m.oid AND (m.relreplident = 'f' OR a.attnum = ANY (i.indkey)) AND ` + unfitForIdentitySQL + `))
 	FROM family CROSS JOIN LATERAL (SELECT oid, relkind, relreplident FROM pg_catalog.pg_class WHERE oid = family.oid OFFSET 0) m
 		LEFT JOIN pg_catalog.pg_index i ON i.indrelid = m.oid AND i.indimmediate AND i.indisvalid
 			AND CASE m.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident AND m.relkind = 'r' END)`
 
+// unfitForIdentitySQL tells whether column a (a row of pg_attribute) is a generated one that a replica identity must not have.
+const unfitForIdentitySQL = `a.attgenerated <> '' AND NOT a.attisdropped AND current_setting('server_version_num')::int / 10000 >= 18`
+
 // undeletableSQL returns the members of the tables $1 that store rows and have no replica identity at all,
-// and the publications of deletes.
-var undeletableSQL = `SELECT m.root, m.member, ARRAY(SELECT pubname::text FROM pg_catalog.pg_publication WHERE pubdelete ORDER BY 1)
+// the publications of deletes, and whether REPLICA IDENTITY FULL would not help.
+var undeletableSQL = `SELECT m.root, m.member, ARRAY(SELECT pubname::text FROM pg_catalog.pg_publication WHERE pubdelete ORDER BY 1),
+		EXISTS (SELECT FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid AND ` + unfitForIdentitySQL + `)
 	FROM ` + MembersSQL("$1::oid[]") + ` m JOIN pg_catalog.pg_class c ON c.oid = m.member
 	WHERE c.relkind = 'r' AND c.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_catalog.pg_index i
 		WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
@@ -41,11 +43,12 @@ var undeletableSQL = `SELECT m.root, m.member, ARRAY(SELECT pubname::text FROM p
 // CheckDeletes returns why PostgreSQL would reject a DELETE, for each of the tables for which it would:
 // some publication publishes the deletes of a member that has no replica identity.
 func CheckDeletes(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]error, error) {
-	outboxOf := map[uint32]uint32{}
+	outboxOf, needsKey := map[uint32]uint32{}, map[uint32]bool{}
 	var outbox, member uint32
 	var names []string
-	err := On(conn)(ctx, []any{&outbox, &member, &names}, func() error {
-		outboxOf[member] = outbox
+	var hasGenerated bool
+	err := On(conn)(ctx, []any{&outbox, &member, &names, &hasGenerated}, func() error {
+		outboxOf[member], needsKey[member] = outbox, hasGenerated
 		return nil
 	}, undeletableSQL, tables)
 	if err != nil {
@@ -68,11 +71,17 @@ func CheckDeletes(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uin
 			outbox, lacksIdentity := outboxOf[r.OID]
 			if coverage := p.Entry(r).Coverage; lacksIdentity && (coverage == Published || coverage == UnderAncestor) {
 				delete(outboxOf, r.OID)
-				problems[outbox] = errors.Join(problems[outbox], repair.SQL(
-					fmt.Errorf("%s has no replica identity, and publication %q publishes its deletes, so PostgreSQL rejects them", r.Name, name),
-					repair.WithLockTimeout("ALTER TABLE "+r.SQL()+" REPLICA IDENTITY FULL")))
+				problems[outbox] = errors.Join(problems[outbox], explainUndeletable(r.Name, name, needsKey[r.OID]))
 			}
 		}
 	}
 	return problems, nil
+}
+
+func explainUndeletable(table Name, publication string, needsKey bool) error {
+	problem := fmt.Errorf("%s has no replica identity, and publication %q publishes its deletes, so PostgreSQL rejects them", table, publication)
+	if needsKey {
+		return fmt.Errorf("%w; give it a primary key without generated columns, and REPLICA IDENTITY DEFAULT", problem)
+	}
+	return repair.SQL(problem, repair.WithLockTimeout("ALTER TABLE "+table.SQL()+" REPLICA IDENTITY FULL"))
 }

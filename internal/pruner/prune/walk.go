@@ -145,7 +145,11 @@ func (s *pass) deleteError(ctx context.Context, err error) error {
 	}
 	var statements []string
 	for _, problem := range members {
-		statements = append(statements, repair.Explain(problem).Repair)
+		statement := repair.Explain(problem).Repair
+		if statement == "" { // only the operator can choose its key
+			return fmt.Errorf("%w; %w", err, problem)
+		}
+		statements = append(statements, statement)
 	}
 	return repair.SQL(fmt.Errorf("%w; %s", err, repair.Explain(members[0]).Cause), statements...)
 }
