@@ -22,8 +22,10 @@ func TestPublicationIsChanged(t *testing.T) {
 		code   int    // with which it ends, then or at the next start
 		word   string // of the reason
 		repair string
+		remedy []string // for the rows in the WAL, if the relay ends
 	}{
-		{name: "dropped", change: `DROP PUBLICATION outbox_relay`, ends: true, code: exitHuman, word: "publication"},
+		{name: "dropped", change: `DROP PUBLICATION outbox_relay`, ends: true, code: exitHuman, word: "publication",
+			remedy: []string{"pg_drop_replication_slot", "-snapshot.mode when_needed"}},
 		{name: "without the table", change: `ALTER PUBLICATION outbox_relay DROP TABLE outbox`, code: exitConfig, word: "does not include",
 			repair: `ALTER PUBLICATION outbox_relay ADD TABLE outbox`},
 		{name: "without inserts", change: `ALTER PUBLICATION outbox_relay SET (publish = 'update')`, code: exitConfig, word: "does not publish inserts",
@@ -31,7 +33,7 @@ func TestPublicationIsChanged(t *testing.T) {
 		{name: "row filter", since: 15, change: `ALTER PUBLICATION outbox_relay SET TABLE outbox WHERE (id < 'a')`, code: exitConfig, word: "hides rows",
 			repair: `ALTER PUBLICATION outbox_relay SET TABLE outbox`},
 		{name: "column list", since: 15, change: `ALTER PUBLICATION outbox_relay SET TABLE outbox (id, aggregatetype, aggregateid)`, ends: true, code: exitConfig, word: "payload",
-			repair: `ALTER PUBLICATION outbox_relay SET TABLE outbox`},
+			repair: `ALTER PUBLICATION outbox_relay SET TABLE outbox`, remedy: []string{"docs/outbox-table.md#older-rows-that-do-not-fit"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -59,7 +61,7 @@ func TestPublicationIsChanged(t *testing.T) {
 				r.db.Exec(t, test.repair)
 			}
 			if test.ends { // rows come as they were written, so the repair does not mend what is in the WAL already
-				r.launch(t).MustEnd(t, test.code, test.word, "pg_drop_replication_slot", "-snapshot.mode when_needed")
+				r.launch(t).MustEnd(t, test.code, append(test.remedy, test.word)...)
 			}
 			r.dropSlot(t)
 			p = r.stream(t, "-snapshot.mode", "when_needed")
