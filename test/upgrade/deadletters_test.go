@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -46,4 +47,27 @@ func testRelease6RunsOnOpenDeadLetters(t *testing.T, mode string) {
 	deliver(next)
 	d.Exec(t, `DELETE FROM outbox WHERE aggregateid = 'dead'`)
 	d.requireDeliveredOnce(t)
+}
+
+// Both releases add to the list and join its ranges. Only the current one knows the key filler.
+func TestRelease7SharesOpenDeadLetters(t *testing.T) {
+	t.Parallel()
+	const perStart = 210 // more than the ranges that are stored
+	for _, mode := range []string{"replication", "polling"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			d, old, next := newDeployment(t), released(t, release.Seventh), current(t)
+			args := []string{"-mode=" + mode, "-slot.recover", "-errors.tolerance=all", "-errors.deadletterqueue.topic.name=" + deadLetterTopic}
+			d.relay(t, old, append(args, "-setup")...).MustEnd(t, 0)
+			for start, version := range []programs{old, next, old, next} {
+				d.Exec(t, `WITH positions AS (SELECT nextval(pg_get_serial_sequence('outbox', 'position')) n FROM generate_series(1, 2 * $1))
+					INSERT INTO outbox (position, id, aggregatetype, aggregateid, type, payload) OVERRIDING SYSTEM VALUE
+					SELECT n, gen_random_uuid(), 'not a topic', n, 'Placed', '{}' FROM positions WHERE n % 2 = 0`, perStart)
+				relay := d.relay(t, version, args...).Streaming(t)
+				d.awaitTrue(t, fmt.Sprintf(`(SELECT count(*) FROM outbox o, outbox_relay p WHERE p.mode = '%s'
+					AND o.position <@ (p.state ->> 'dead')::int8multirange) = %d`, mode, (start+1)*perStart))
+				d.stop(t, relay)
+			}
+		})
+	}
 }
