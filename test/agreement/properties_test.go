@@ -40,6 +40,17 @@ func (w *world) verify() {
 		w.awaitIdleSlot()
 		running, prediction, promised = w.reachWorkingRelay(w.repair(prediction.unprotected()))
 	}
+	// From version 19 on, a publication FOR ALL TABLES proves nothing, and the pruner advises a proof by position.
+	if promised && w.db.Server.Major() >= 19 &&
+		strings.Contains(w.check("outbox-pruner", w.prunerArgs()...).output, "run outbox-relay with -slot.recover -setup") {
+		running.Stop(w.t)
+		w.awaitIdleSlot()
+		w.args = append(w.args, "-slot.recover")
+		if out, code := w.setup(""); code != 0 {
+			w.t.Fatalf("the pruner's advice fails: %s", out)
+		}
+		w.reachWorkingRelay(promised)
+	}
 	w.verifyPruner(promised)
 	if w.finally != nil {
 		w.finally(w)

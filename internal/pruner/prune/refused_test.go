@@ -139,6 +139,9 @@ func TestAdvice(t *testing.T) {
 				t.Fatalf("%v\nis to end with SQL that has %q", err, tt.want)
 			}
 			r.exec(advice)
+			if r.db.Server.Major() >= 19 && strings.Contains(tt.fault, "FOR ALL TABLES") { // there, such a publication proves nothing
+				r.exec(`DROP PUBLICATION pub; CREATE PUBLICATION pub FOR TABLE outbox WITH (publish = 'insert')`)
+			}
 			r.mustPass(role)
 			r.insert(1)
 			r.mustPass(role)
