@@ -55,13 +55,9 @@ func TestStandbyTakesOverWithoutTheBootstrapServer(t *testing.T) {
 			leader := r.stream(t, bootstrap, option)
 			leader.AwaitReady(t)
 			standby := r.launch(t, bootstrap, option).Listening(t)
-			wait.Until(t, patience, "the standby is available", func(ctx context.Context) error {
-				status, body, err := procs.Get(ctx, standby.Addr, "/availablez")
-				if err == nil && status != http.StatusOK {
-					return fmt.Errorf("status %d: %s", status, body)
-				}
-				return err
-			})
+			if _, err := procs.WaitStatus(wait.Context(t, patience), standby.Addr, "/availablez", http.StatusOK); err != nil {
+				t.Fatal(err)
+			}
 
 			failBootstrap()
 			leader.Stop(t)
