@@ -40,8 +40,8 @@ func (w *world) verify() {
 		w.awaitIdleSlot()
 		running, prediction, promised = w.reachWorkingRelay(w.repair(prediction.unprotected()))
 	}
-	// From version 19 on, a publication FOR ALL TABLES proves nothing, and the pruner advises a proof by position.
-	if promised && w.db.Server.Major() >= 19 &&
+	// The operator wants rows pruned, and so follows the pruner's advice if -setup has said that they would be kept.
+	if promised && strings.Contains(w.printed.String(), "outbox-pruner keeps all rows while slot recovery is off") &&
 		strings.Contains(w.check("outbox-pruner", w.prunerArgs()...).output, "run outbox-relay with -slot.recover -setup") {
 		running.Stop(w.t)
 		w.awaitIdleSlot()

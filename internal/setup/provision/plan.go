@@ -303,6 +303,7 @@ func (p *planner) describeResult() {
 		p.note("events written before the relay's first start are not sent, unless it has %s",
 			repair.Setting("snapshot.mode", "initial"))
 	}
+	p.noteUnprovableDelivery()
 	if !p.NoRecovery {
 		cause, advice := p.whyNoRecovery()
 		p.note("slot recovery is off, because %s. A lost slot is noticed, but needs a manual recovery. To turn it on, %s", cause, advice)

@@ -107,3 +107,12 @@ func (p *planner) planOptionalGrants() {
 		p.plan.add(step)
 	}
 }
+
+// noteUnprovableDelivery applies to an outbox without positions, where the pruner depends on the publication.
+func (p *planner) noteUnprovableDelivery() {
+	const firstWithExcept = 19
+	if p.publication != nil && p.publication.AllTables && p.server.Major() >= firstWithExcept {
+		p.note("outbox-pruner keeps all rows while slot recovery is off, because publication %s is FOR ALL TABLES, "+
+			"which does not prove delivery on PostgreSQL %d", p.Script.Publication, p.server.Major())
+	}
+}
