@@ -109,16 +109,21 @@ var okLine = regexp.MustCompile(`(?m)^ok .*\n`)
 
 // fail records a test or package, unless it has failed only because one of its tests did.
 func (r *report) fail(p *packageRun, e event) {
+	what := e.name()
 	if e.Test == "" { // after a timeout or a crash, the cause is in the output of a test that never ended
 		for _, test := range slices.Backward(slices.Sorted(maps.Keys(p.output))) {
 			fmt.Fprintf(r.out, "%s", p.output[test])
+		}
+		delete(p.output, "")
+		if len(p.output) > 0 {
+			what += " (unfinished: " + strings.Join(slices.Sorted(maps.Keys(p.output)), ", ") + ")"
 		}
 	} else {
 		fmt.Fprintf(r.out, "%s", p.output[e.Test])
 	}
 	if !slices.ContainsFunc(p.failed, func(test string) bool { return e.Test == "" || strings.HasPrefix(test, e.Test+"/") }) {
 		p.failed = append(p.failed, e.Test)
-		r.failures = append(r.failures, failure{what: e.name(), command: repeatCommand(p.command, e)})
+		r.failures = append(r.failures, failure{what: what, command: repeatCommand(p.command, e)})
 	}
 }
 
@@ -128,10 +133,27 @@ func repeatCommand(original []string, e event) []string {
 	if slices.Contains(original, "-race") {
 		command = append(command, "-race")
 	}
-	if e.Test != "" {
+	command = append(command, findFlags(original, "-timeout")...)
+	if e.Test == "" {
+		command = append(command, findFlags(original, "-run", "-skip")...)
+	} else {
 		command = append(command, "-run", "^"+strings.ReplaceAll(regexp.QuoteMeta(e.Test), "/", "$/^")+"$")
 	}
 	return append(command, strings.Replace(e.Package, module, ".", 1))
+}
+
+// findFlags returns the named flags of a command, each followed by its value.
+func findFlags(command []string, names ...string) (flags []string) {
+	for i, arg := range command {
+		switch name, value, joined := strings.Cut(arg, "="); {
+		case !slices.Contains(names, name):
+		case joined:
+			flags = append(flags, name, value)
+		case i+1 < len(command):
+			flags = append(flags, name, command[i+1])
+		}
+	}
+	return flags
 }
 
 func (r *report) printSlowest(count int) {
@@ -155,11 +177,11 @@ func (r *report) printVerdict() bool {
 	return len(r.failures) == 0 && len(r.passed) > 0
 }
 
-// testVariables returns the assignments that select the servers and seeds of this run.
+// testVariables returns the assignments that can change the result of a test.
 func testVariables() (assignments []string) {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
-		if value != "" && (strings.HasPrefix(name, "OUTBOX_TEST_") || name == "RAPID_SEED") {
+		if value != "" && (strings.HasPrefix(name, "OUTBOX_TEST_") || slices.Contains([]string{"RAPID_SEED", "CI", "GOMAXPROCS"}, name)) {
 			assignments = append(assignments, name+"="+shell.Quote(value))
 		}
 	}

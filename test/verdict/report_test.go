@@ -24,6 +24,7 @@ func TestVerdictNamesEachFailure(t *testing.T) {
 			t.Run("other", func(*testing.T) {})
 		}`),
 		"crash/p_test.go":  source(`func TestA(*testing.T) { go panic("the crash"); select {} }`),
+		"hang/p_test.go":   source(`func TestA(*testing.T) { panic("not selected") }; func TestHangs(*testing.T) { select {} }`),
 		"broken/p_test.go": source(`func TestA(*testing.T) { absent() }`),
 	}); err != nil {
 		t.Fatal(err)
@@ -38,6 +39,7 @@ func TestVerdictNamesEachFailure(t *testing.T) {
 		{"./good -run=Nothing", false, "no tests to run", "0 passed, 0 failed, 0 skipped"},
 		{"./bad ./good", false, "the cause", "2 passed, 1 failed, 1 skipped"},
 		{"./crash", false, "the crash", "0 passed, 1 failed, 0 skipped"},
+		{"./hang -timeout 100ms -skip=TestA", false, "timed out after 100ms", "0 passed, 1 failed, 0 skipped"},
 		{"./broken", false, "undefined: absent", "0 passed, 1 failed, 0 skipped"},
 		{"./good -count=x", false, "exit status 2", "0 passed, 1 failed, 0 skipped"},
 	} {
@@ -54,6 +56,24 @@ func TestVerdictNamesEachFailure(t *testing.T) {
 			if again, err := exec.Command("sh", "-c", repeat+` || echo "exit status $?"`).CombinedOutput(); !strings.Contains(string(again), c.shows) {
 				t.Errorf("%s does not repeat the failure (%v):\n%s", repeat, err, again)
 			}
+		}
+	}
+}
+
+func TestVerdictNamesUnfinishedTestsAndKeepsTheSettings(t *testing.T) {
+	t.Setenv("CI", "true")
+	t.Setenv("GOMAXPROCS", "1")
+	const events = `{"Action":"output","Package":"p","Test":"TestHangs","Output":"panic: test timed out"}
+{"Action":"fail","Package":"p"}`
+	var out strings.Builder
+	r := &report{out: &out}
+	if err := r.read(strings.NewReader(events), strings.Fields("go test -timeout 25m -json -run=Hangs p q")); err != nil {
+		t.Fatal(err)
+	}
+	r.printVerdict()
+	for _, want := range []string{"FAILED p (unfinished: TestHangs)\n", "CI=true ", "GOMAXPROCS=1 ", " -timeout 25m -run Hangs p\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the verdict lacks %q:\n%s", want, &out)
 		}
 	}
 }
