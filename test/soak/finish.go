@@ -51,6 +51,12 @@ func (r *round) finish(ctx context.Context) {
 		r.mustRecordBatch(ctx)
 	}
 	r.mustConfirm(ctx)
+	if r.plan.dropsGuestLast() {
+		if err := r.dropGuest(ctx); err != nil {
+			r.fail("drop %s: %v", guestTable, err)
+		}
+		r.mustConfirm(ctx)
+	}
 	r.mustBeReady(ctx)
 	r.mustStop(ctx)
 	r.mustNotRepeat(ctx)

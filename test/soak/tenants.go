@@ -13,14 +13,17 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
 )
 
-const streamingMode = "replication"
+const (
+	streamingMode = "replication"
+	tenantDropped = "tenant-dropped"
+)
 
 // tenantKinds add, drop and lock one tenant while the others are written.
 func tenantKinds() []*kind {
 	uses := slices.Concat(table, catalog, database)
 	return []*kind{
 		{name: "tenant-added", uses: uses, weight: 4, tenants: true, do: addTenant},
-		{name: "tenant-dropped", uses: uses, weight: 4, tenants: true, do: dropTenant},
+		{name: tenantDropped, uses: uses, weight: 4, tenants: true, do: dropTenant},
 		// The checks of the slot's actions read every table, and would wait for the lock.
 		{name: "tenant-locked", uses: slices.Concat(uses, slot), weight: 4, tenants: true, do: lockTenant},
 	}
@@ -93,6 +96,20 @@ func dropTenant(ctx context.Context, r *round, f fault) error {
 		return err
 	}
 	r.mustArrive(ctx, r.committed(ctx))
+	if r.plan.dropsGuestLast() {
+		return nil
+	}
+	return r.dropGuest(ctx)
+}
+
+// dropsGuestLast reports whether the drop must wait until the relays have settled. A table that is dropped during
+// a mode switch or a slot recovery has its events sent again, which a round with transactions does not allow.
+// See docs/design/exceptions.md.
+func (p *plan) dropsGuestLast() bool {
+	return p.transactional && p.draws(tenantDropped) && (p.draws(modeSwitched) || p.has(func(k *kind) bool { return k.losesSlot }))
+}
+
+func (r *round) dropGuest(ctx context.Context) error {
 	if len(r.plan.faults) > 1 {
 		if err := r.awaitRecorded(ctx, guestTable); err != nil {
 			return err
