@@ -110,18 +110,20 @@ var okLine = regexp.MustCompile(`(?m)^ok .*\n`)
 // fail records a test or package, unless it has failed only because one of its tests did.
 func (r *report) fail(p *packageRun, e event) {
 	what := e.name()
+	explained := slices.ContainsFunc(p.failed, func(test string) bool { return e.Test == "" || strings.HasPrefix(test, e.Test+"/") })
 	if e.Test == "" { // after a timeout or a crash, the cause is in the output of a test that never ended
 		for _, test := range slices.Backward(slices.Sorted(maps.Keys(p.output))) {
 			fmt.Fprintf(r.out, "%s", p.output[test])
 		}
 		delete(p.output, "")
 		if len(p.output) > 0 {
+			explained = false
 			what += " (unfinished: " + strings.Join(slices.Sorted(maps.Keys(p.output)), ", ") + ")"
 		}
 	} else {
 		fmt.Fprintf(r.out, "%s", p.output[e.Test])
 	}
-	if !slices.ContainsFunc(p.failed, func(test string) bool { return e.Test == "" || strings.HasPrefix(test, e.Test+"/") }) {
+	if !explained {
 		p.failed = append(p.failed, e.Test)
 		r.failures = append(r.failures, failure{what: what, command: repeatCommand(p.command, e)})
 	}

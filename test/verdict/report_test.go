@@ -77,3 +77,20 @@ func TestVerdictNamesUnfinishedTestsAndKeepsTheSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdictNamesUnfinishedTestsAfterAnotherFailure(t *testing.T) {
+	const events = `{"Action":"fail","Package":"p","Test":"TestFails"}
+{"Action":"output","Package":"p","Test":"TestHangs","Output":"panic: test timed out"}
+{"Action":"fail","Package":"p"}`
+	var out strings.Builder
+	r := &report{out: &out}
+	if err := r.read(strings.NewReader(events), strings.Fields("go test -json p")); err != nil {
+		t.Fatal(err)
+	}
+	r.printVerdict()
+	for _, want := range []string{"FAILED p TestFails\n", "FAILED p (unfinished: TestHangs)\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the verdict lacks %q:\n%s", want, &out)
+		}
+	}
+}
