@@ -26,10 +26,11 @@ const (
 	Fifth   Version = "a9bb54dd"
 	Sixth   Version = "f54017fa"
 	Seventh Version = "44e88a92"
+	Eighth  Version = "9cb72235"
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh}
+var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh, Eighth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
