@@ -2,16 +2,13 @@ package start
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A slot manager such as Patroni recreates slots, and drops those that it does not know. So the
@@ -19,23 +16,6 @@ import (
 
 func (c *Config) store() progress.Store {
 	return progress.Store{Table: c.Progress, Relay: c.Slot}
-}
-
-// readRecord must follow the reading of the slot. A table that cannot be read says nothing.
-func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
-	if s.cfg.Progress == (replication.Name{}) || f.Standby {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	f.record, err = s.cfg.store().LoadSlotRecord(ctx, s.sql)
-	if err == nil {
-		err = s.readPeers(ctx, f)
-	}
-	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !s.sql.IsClosed() {
-		return nil
-	}
-	return err
 }
 
 // replaced reports that another program has recreated, advanced or read the slot. A relay that
