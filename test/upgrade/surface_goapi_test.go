@@ -32,7 +32,7 @@ func TestReleasedGoAPI(t *testing.T) {
 func supersededAPI(t *testing.T) (entries []string) {
 	t.Helper()
 	var listed []string
-	_, section, _ := strings.Cut(readFile(t, "../../docs/upgrading-older-releases.md"), "\n### Go API of release 1")
+	_, section, _ := strings.Cut(readFile(t, "../../docs/upgrading-older-releases.md"), "\n### Removed Go identifiers")
 	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*?) \\|").FindAllStringSubmatch(section, -1) {
 		for name := range strings.SplitSeq(row[2], ", ") {
 			listed = append(listed, row[1]+"."+strings.Trim(name, "`"))
