@@ -12,6 +12,10 @@
 # It takes the ports 3000, 5432, 8080, 9090, 9094, 9290 and 9291 of localhost: stop a PostgreSQL of your own on 5432, or
 # change the number before the inner one under ports.
 #
+# PostgreSQL's container reads deploy/compose/postgres.sql as its own user. After a clone with a umask such as 027, run
+# chmod -R a+rX deploy. If a start has already failed, also run docker compose down --volumes: the script runs only on an
+# empty volume, so the role shop would stay missing.
+#
 # It is a demonstration: one broker, demo passwords, no TLS. deploy/ has what is meant for production.
 # deploy/compose/outbox.conf has the options. After an update, start over with docker compose down --volumes.
 # test/deploy runs the commands of this file outside containers.
