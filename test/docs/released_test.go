@@ -27,7 +27,7 @@ var answers = map[string][]string{
 	"docs/migrating-from-debezium.md": {"## A connector that uses decoderbufs"},
 	"docs/outbox-table.md":            {"## Older rows that do not fit"},
 	"docs/polling.md":                 {"## Changing or replacing the table"},
-	"docs/postgresql.md":              {"design/sessions.md"},
+	"docs/postgresql.md":              {"design/takeover.md#session-settings"},
 	"docs/pruner.md":                  {"## Rows without proof", "## Several relays on one outbox"},
 	"docs/recipes.md":                 {"## Adding an aggregate type", "## Partitioning an existing outbox"},
 	"docs/recovery.md":                {"## Manual recovery"},
