@@ -41,13 +41,3 @@ func Ends(ctx context.Context, client *kgo.Client, topics ...string) (ends Offse
 	}
 	return ends, nil
 }
-
-// Sum adds offsets up.
-func Sum(offsets Offsets) (n int) {
-	for _, topic := range offsets {
-		for _, offset := range topic {
-			n += int(offset)
-		}
-	}
-	return n
-}
