@@ -168,7 +168,7 @@ func (s *session) wayOut(topic, reason string) string {
 		if s.cfg.Security.usesIAM() {
 			return awsauth.AllowOnTopic(topic, "Write") + ", and kafka-cluster:CreateTopic if the relay is to create it"
 		}
-		return fmt.Sprintf("grant the ACLs: kafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME --operation Write --operation Describe --topic %s", server, topic)
+		return fmt.Sprintf("grant the ACLs: kafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME %s --topic %s", server, s.neededOperations(topic), topic)
 	case codeName(sarama.ErrClusterAuthorizationFailed):
 		if s.cfg.Security.usesIAM() {
 			return fmt.Sprintf("create topic %s manually, or %s", topic, awsauth.AllowOnTopic(topic, "Create"))
@@ -188,4 +188,15 @@ func (s *session) wayOut(topic, reason string) string {
 		return "a topic with cleanup.policy=compact rejects records without a key; otherwise see the broker's log"
 	}
 	return "see the broker's log"
+}
+
+// neededOperations returns the ACL operations for a topic, as arguments of kafka-acls.sh. Without Describe, a missing
+// topic looks like a forbidden one. A broker with auto.create.topics.enable also requires Create of the client.
+func (s *session) neededOperations(topic string) string {
+	const write = "--operation Write --operation Describe"
+	t, known := s.topics[topic]
+	if mayBeMissing := !known || len(t.partitions) == 0; (mayBeMissing && s.cfg.creates(topic)) || (known && t.missing) {
+		return write + " --operation Create"
+	}
+	return write
 }

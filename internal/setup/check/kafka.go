@@ -176,7 +176,7 @@ func (n *notes) topic(t *kafka.TopicFacts) {
 // creationRepair is the command that makes a topic by hand, or lets this user do it.
 func (n *notes) creationRepair(t *kafka.TopicFacts) string {
 	forbidden := errors.Is(t.Err, sarama.ErrTopicAuthorizationFailed) || errors.Is(t.Err, sarama.ErrClusterAuthorizationFailed)
-	switch create := n.Kafka.TopicCreation.Enable; {
+	switch create := n.Kafka.TopicCreation.Enable || t.Name == n.Kafka.DeadLetters.Topic; {
 	case t.Missing && !create:
 		return n.createCommand(t.Name) + ", or -topic.creation.enable"
 	case !forbidden:
