@@ -11,6 +11,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -93,14 +94,34 @@ type checker struct {
 
 // reach connects to an address and keeps the first connection.
 func (k *checker) reach(addr string) error {
-	c := newConn(k.ctx, addr)
-	err := c.greet(k.cfg)
-	if err == nil && k.conn == nil {
+	c, err := k.connect(addr)
+	switch {
+	case err != nil:
+		return err
+	case k.conn == nil:
 		k.conn = c
-		return nil
+	default:
+		c.close()
 	}
-	c.close()
-	return err
+	return nil
+}
+
+// checkAttempts take a few seconds, with the backoff between them.
+const checkAttempts = 8
+
+// connect retries while the broker limits new connections, which says nothing about the configuration.
+func (k *checker) connect(addr string) (*conn, error) {
+	for attempt := 1; ; attempt++ {
+		c := newConn(k.ctx, addr)
+		err := c.greet(k.cfg)
+		if err == nil {
+			return c, nil
+		}
+		c.close()
+		if !errors.Is(err, errThrottled) || attempt == checkAttempts || backoff.Sleep(k.ctx, k.cfg.backoff(attempt)) != nil {
+			return nil, err
+		}
+	}
 }
 
 func (k *checker) close() {
@@ -141,13 +162,12 @@ func (k *checker) facts(s *Facts, want Topics) error {
 // started, or a cluster that was never asked for one, says for a moment that it
 // cannot give any.
 func (k *checker) identity() error {
-	const attempts = 8 // with the pauses between them, a few seconds
 	for attempt := 1; ; attempt++ {
 		r, err := k.conn.takeID()
 		switch {
 		case err != nil || r.Err == sarama.ErrNoError:
 			return err
-		case classify(r.Err) == misconfigured || attempt == attempts:
+		case classify(r.Err) == misconfigured || attempt == checkAttempts:
 			return k.cfg.Security.unidentified(r.Err)
 		}
 		select {
@@ -287,11 +307,11 @@ func (k *checker) leftToBrokers(name string) error {
 // brokerSetting asks a broker about itself: each tells its own settings only.
 func (k *checker) brokerSetting(name string) (string, error) {
 	b := k.brokers[0]
-	c := newConn(k.ctx, b.Addr())
-	defer c.close()
-	if err := c.greet(k.cfg); err != nil {
+	c, err := k.connect(b.Addr())
+	if err != nil {
 		return "", err
 	}
+	defer c.close()
 	found, err := c.settings(sarama.BrokerResource, fmt.Sprint(b.ID()), name)
 	if err == nil && found[name] == "" {
 		err = fmt.Errorf("broker %s does not report %s", c.addr, name)

@@ -160,6 +160,8 @@ func explain(err error, cfg *Config) error {
 		return explainTLS(err, "the broker")
 	case errors.As(err, &alert) && alert.Op == "remote error": // crypto/tls's name for an alert
 		return refused("ssl.keystore.location", fmt.Errorf("the broker rejected the TLS handshake or the client certificate: %w", err))
+	case isThrottled(err):
+		return errThrottled
 	case classify(code) == misconfigured:
 		return explainCode(code, err, cfg)
 	case !hungUp(err):

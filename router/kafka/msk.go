@@ -2,8 +2,10 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/IBM/sarama"
 	"github.com/aws/aws-msk-iam-sasl-signer-go/signer"
@@ -16,6 +18,14 @@ const mechanismMSK = awsauth.MSKMechanism
 
 // optionIAMPolicy is what to change after a denial, where other clusters have an ACL.
 const optionIAMPolicy = "IAM policy"
+
+// errThrottled replaces the SASL_AUTHENTICATION_FAILED with which a broker limits the rate of new connections.
+var errThrottled = errors.New("the broker is limiting the rate of new connections (Too many connects)")
+
+// isThrottled looks at the broker's message, because the error code is that of wrong credentials.
+func isThrottled(err error) bool {
+	return errors.Is(err, sarama.ErrSASLAuthenticationFailed) && strings.Contains(strings.ToLower(err.Error()), "too many connect")
+}
 
 // mskTokens signs a token for each authentication, which needs no request while the
 // credentials are cached.
