@@ -30,6 +30,7 @@ type sighting struct {
 
 	match        match // the best of its records
 	deadLettered bool
+	corrected    bool // a dead letter with other content has its id, which no other table can have
 	listed       bool // its row has an OpenAt; no record changes that
 }
 

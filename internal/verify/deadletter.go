@@ -113,7 +113,7 @@ func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
 		case e.deadLettered:
 			a.followDeadLetter(e, d)
 		case !d.foreign:
-			a.changedDeadLetter = true
+			a.changedDeadLetter, e.corrected = true, !a.sharedIDs
 		}
 		if a.located != nil {
 			a.located.addDeadLetter(int(e.row), d.location(kafkaread.Partition{Topic: a.cfg.DeadLetterTopic, ID: int32(d.partition)}), reason)

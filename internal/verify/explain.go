@@ -44,8 +44,10 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 
 // explain counts and names the rows that do not match, and plans their repair.
 func (a *audit) explain(ctx context.Context, report *Report) ([]Repair, error) {
-	if err := a.cfg.Source.UnlistFiller(ctx, a.cfg); err != nil {
-		return nil, err
+	if a.mayHaveFiller { // the proof reads every listed row, and the whole dead-letter topic
+		if err := a.cfg.Source.UnlistFiller(ctx, a.cfg); err != nil {
+			return nil, err
+		}
 	}
 	var plans repairPlans
 	var kafkaErr error

@@ -96,6 +96,7 @@ func (a *audit) judge(ctx context.Context, found findings) error {
 			}
 			if v := a.verdictOf(e, h); v != matching {
 				a.verdicts.set(int(e.row), v)
+				a.mayHaveFiller = a.mayHaveFiller || (e.listed && !v.delivered() && !e.deadLettered && !e.corrected)
 			}
 		}
 		if a.redrive == nil && h.suspect() && h.newest.match.delivered() { // a redrive has its keyEnds
