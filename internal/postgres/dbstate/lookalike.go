@@ -72,6 +72,11 @@ func Pattern(name Name) string {
 	return strings.ReplaceAll(regexp.QuoteMeta(name.Schema)+"."+regexp.QuoteMeta(name.Table), ",", `\,`)
 }
 
+// SchemaPattern returns the entry of schema.include.list that selects a schema.
+func SchemaPattern(schema string) string {
+	return strings.ReplaceAll(regexp.QuoteMeta(schema), ",", `\,`)
+}
+
 // WithSchema returns the entries of table.include.list for the tables that the list names without their schema. The
 // list is matched against schema.table, so "outbox" selects nothing, and advice to create a table would be wrong.
 func WithSchema(all []Relation, listMatches func(name string) bool) (entries []string) {
@@ -87,4 +92,26 @@ func WithSchema(all []Relation, listMatches func(name string) bool) (entries []s
 // SchemaAdvice completes "no table matches LIST" with a result of WithSchema.
 func SchemaAdvice(entries []string) string {
 	return ", because a name in " + repair.Option("table.include.list") + " must include the schema; write " + strings.Join(entries, " or ")
+}
+
+// SchemaList is the value of schema.include.list.
+type SchemaList interface {
+	Empty() bool
+	Match(schema string) bool
+}
+
+// OmitsSchema reports whether the list hides the tables of a schema, even if table.include.list names them.
+func OmitsSchema(schemas SchemaList, schema string) bool {
+	return !schemas.Empty() && !schemas.Match(schema)
+}
+
+// OtherListsAdvice completes the advice to name a table in table.include.list. It returns "" if that is enough.
+func OtherListsAdvice(lists TableLists, schemas SchemaList, name Name) (advice string) {
+	if OmitsSchema(schemas, name.Schema) {
+		advice += ", and add " + SchemaPattern(name.Schema) + " to " + repair.Option("schema.include.list")
+	}
+	if lists.Excludes(name.Schema, name.Table) {
+		advice += ", and keep " + repair.Option("schema.exclude.list") + " and " + repair.Option("table.exclude.list") + " from matching it"
+	}
+	return advice
 }

@@ -49,6 +49,7 @@ func (n *notes) outboxTables(ctx context.Context, conn *pgx.Conn) error {
 }
 
 func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstate.Selection) error {
+	lists := &n.Replication.Tables
 	tables, err := selection.Overlooked(ctx, conn, n.Polling.Name, n.DefaultTables)
 	for _, t := range tables {
 		if n.DefaultTables {
@@ -56,7 +57,7 @@ func (n *notes) overlooked(ctx context.Context, conn *pgx.Conn, selection dbstat
 				t, selection.Selected[0], repair.Option("table.include.list"))
 		} else {
 			n.warn("other_table", "", "%s also looks like an outbox, but is not relayed; if the application writes events to it, "+
-				"add %s to %s", t, dbstate.Pattern(t.Name), repair.Option("table.include.list"))
+				"add %s to %s%s", t, dbstate.Pattern(t.Name), repair.Option("table.include.list"), dbstate.OtherListsAdvice(lists, lists.IncludeSchemas, t.Name))
 		}
 	}
 	return err

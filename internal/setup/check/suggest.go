@@ -31,30 +31,46 @@ func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []
 			return err
 		}
 		if len(selected) == 0 {
-			n.suggestFor(ctx, conn, rel, dbstate.Pattern(t.Name))
+			n.suggestFor(ctx, conn, rel, n.listsFor(t.Name))
 		} else if n.Routable(rel) != nil {
-			n.suggestFor(ctx, conn, rel, "")
+			n.suggestFor(ctx, conn, rel, nil)
 			break // the column options apply to all tables
 		}
 	}
 	return nil
 }
 
+// The options that select tables.
+const (
+	includeTables  = "table.include.list"
+	excludeTables  = "table.exclude.list"
+	includeSchemas = "schema.include.list"
+)
+
+// listsFor returns the changes with which the lists select a table that they do not exclude.
+func (n *notes) listsFor(name dbstate.Name) []Option {
+	lists := []Option{{Name: includeTables, Value: dbstate.Pattern(name)}}
+	if dbstate.OmitsSchema(n.Replication.Tables.IncludeSchemas, name.Schema) {
+		lists = append(lists, Option{Name: includeSchemas, Value: dbstate.SchemaPattern(name.Schema)})
+	}
+	if !n.Replication.Tables.ExcludeTables.Empty() { // it cannot be combined with an include list
+		lists = append(lists, Option{Name: excludeTables})
+	}
+	return lists
+}
+
 // suggestFor repeats the database checks with the proposed options, so that the first report already
-// lists every step. pattern replaces table.include.list unless it is empty.
-func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, pattern string) {
+// lists every step. lists is a result of listsFor, or nil to keep the current ones.
+func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, lists []Option) {
 	mapping := mapColumns(rel, n.RouterOptions)
-	if mapping.router.EventHeaders == "" && (pattern != "" || len(mapping.changes) > 0) {
+	if mapping.router.EventHeaders == "" && (lists != nil || len(mapping.changes) > 0) {
 		mapping.mapHeaders(ctx, conn, rel)
 	}
-	changes := mapping.changes
-	if pattern != "" {
-		changes = append([]Option{{Name: "table.include.list", Value: pattern}}, changes...)
-	}
+	changes := slices.Concat(lists, mapping.changes)
 	if len(changes) == 0 {
 		return
 	}
-	config, err := n.withProposal(mapping.router, pattern)
+	config, err := n.withProposal(mapping.router, lists)
 	if err == nil {
 		err = config.Routable(rel)
 	}
@@ -84,17 +100,19 @@ func (n *notes) suggestFor(ctx context.Context, conn *pgx.Conn, rel *schema.Rela
 }
 
 // withProposal returns a copy of the configuration with other column and table options.
-func (n *notes) withProposal(columns router.Options, pattern string) (_ *Config, err error) {
+func (n *notes) withProposal(columns router.Options, lists []Option) (_ *Config, err error) {
 	config, poll := *n.Config, *n.Polling
 	if config.Options, err = config.WithRouting(columns); err != nil {
 		return nil, err
 	}
-	if pattern != "" {
-		if config.Replication.Tables.IncludeTables, err = replication.ParseList(pattern); err != nil {
+	filter := &config.Replication.Tables
+	fields := map[string]*replication.List{includeTables: &filter.IncludeTables, excludeTables: &filter.ExcludeTables, includeSchemas: &filter.IncludeSchemas}
+	for _, list := range lists {
+		if *fields[list.Name], err = replication.ParseList(list.Value); err != nil {
 			return nil, err
 		}
 	}
-	poll.Tables = &config.Replication.Tables
+	poll.Tables = filter
 	config.Polling, config.RouterOptions = &poll, columns
 	config.Replication.Routable = config.Routable
 	config.Replication.CreateSlot = config.Replication.CreateSlot || n.needsSlotCreate()
