@@ -237,7 +237,10 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 		kind = "host"
 	}
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
-	switch {
+	switch role := pgsession.RoleBehindPooler(config.User, err); {
+	case role != "":
+		return fmt.Sprintf("; a pooler has passed the login on as role %[1]q, so check that this role exists and has the configured password. "+
+			"To create it, use %[2]s once with the server's direct address, and with %[1]q as the user", role, repair.SetupCommand()), nil
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
 		return fmt.Sprintf("; create the role %q with %s, or set another with %s or in %s",
 			config.User, repair.SetupCommand(), repair.Option("database.user"), repair.Option("database.url")), nil

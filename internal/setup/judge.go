@@ -112,6 +112,9 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 			"and the server rejects the one from PGPASSWORD or libpq's files for role " + role.Name)
 		return false, nil
 	}
+	if pgsession.RoleBehindPooler(role.Name, err) != "" {
+		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w", program, err))
+	}
 	if wrongPassword {
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role, "+
 			`so correct the configured one, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))

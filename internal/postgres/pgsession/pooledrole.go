@@ -1,0 +1,28 @@
+package pgsession
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// LoginSeparators can precede the project in the login for a pooler.
+const LoginSeparators = ".@"
+
+// RoleBehindPooler returns the role whose name or password the server has rejected, if that is only a part of the
+// login. Otherwise it returns "". A pooler for several projects, such as Supabase's, passes ROLE.PROJECT on as ROLE.
+func RoleBehindPooler(login string, err error) string {
+	const invalidAuthorization = "28" // the class of the SQLSTATE
+	rejection, rejected := errors.AsType[*pgconn.PgError](err)
+	end := strings.LastIndexAny(login, LoginSeparators)
+	if !rejected || end < 0 || !strings.HasPrefix(rejection.Code, invalidAuthorization) {
+		return ""
+	}
+	role := login[:end]
+	if strings.Contains(rejection.Message, `role "`+role+`" does not exist`) ||
+		strings.Contains(rejection.Message, `password authentication failed for user "`+role+`"`) {
+		return role
+	}
+	return ""
+}
