@@ -111,8 +111,14 @@ func (p *planner) planOptionalGrants() {
 // noteUnprovableDelivery applies to an outbox without positions, where the pruner depends on the publication.
 func (p *planner) noteUnprovableDelivery() {
 	const firstWithExcept = 19
-	if p.publication != nil && p.publication.AllTables && p.server.Major() >= firstWithExcept {
-		p.note("outbox-pruner keeps all rows while slot recovery is off, because publication %s is FOR ALL TABLES, "+
-			"which does not prove delivery on PostgreSQL %d", p.Script.Publication, p.server.Major())
+	if p.publication == nil || !p.publication.AllTables || p.server.Major() < firstWithExcept {
+		return
 	}
+	_, advice := p.whyNoRecovery()
+	if p.NoRecovery {
+		advice = fmt.Sprintf("remove whichever of %s, %s and %s you have set, move any logical messages to a relay with another slot, and then %s",
+			repair.Setting("slot.recover", "false"), repair.Setting("snapshot.mode", "when_needed"), repair.Option("slot.drop.on.stop"), advice)
+	}
+	p.note("outbox-pruner keeps all rows while slot recovery is off, because publication %s is FOR ALL TABLES, "+
+		"which does not prove delivery on PostgreSQL %d. To turn slot recovery on, %s", p.Script.Publication, p.server.Major(), advice)
 }
