@@ -23,8 +23,16 @@ type needs struct {
 	kept []string
 	// behind are the unlisted relays for which expired rows stay.
 	behind []string
+	// undecided are the readers for which every row stays.
+	undecided []undecidedReader
 	// stalled fails a single pass, after it has deleted the other rows.
 	stalled error
+}
+
+// undecidedReader is a reader whose needs cannot be determined.
+type undecidedReader struct {
+	catalog.Reader
+	cause error
 }
 
 // findReaders gives each pass the progress rows of all relays. It must follow the mark: a relay that
@@ -86,7 +94,9 @@ func (s *pass) forRowsOf(reader catalog.Reader, condition string) string {
 func (s *pass) keepAll(reader catalog.Reader, cause error) {
 	s.releaseOnly(reader, "false")
 	s.needs.kept = append(s.needs.kept, reader.Relay+": all rows")
-	s.warn(fmt.Errorf("keeping all rows of %s, because the pruner cannot tell which of them relay %s needs: %w", reader.Table.Name, reader.Relay, cause))
+	cause = fmt.Errorf("keeping all rows of %s, because the pruner cannot tell which of them relay %s needs: %w", reader.Table.Name, reader.Relay, cause)
+	s.needs.undecided = append(s.needs.undecided, undecidedReader{Reader: reader, cause: cause})
+	s.warn(cause)
 }
 
 // warn records a warning for -check, and logs it once.

@@ -2,8 +2,11 @@ package prune
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
@@ -47,14 +50,63 @@ func (s *session) readSettled(ctx context.Context, relay string) (map[uint32]int
 	return settled, err
 }
 
-// awaitUnlisted sets needs.stalled if expired rows stay for an unlisted relay that makes no progress. Nothing scrapes
-// the metrics of a single pass, so without that failure, the table would grow unnoticed.
+// awaitPositions is isBehind, but a single pass gives a running relay the time to make its positions usable.
+// It keeps the reader up to date meanwhile.
+func (s *pass) awaitPositions(ctx context.Context, reader *catalog.Reader, expired string) (behind bool, err error) {
+	for attempt := 1; ; attempt++ {
+		behind, err = s.isBehind(ctx, *reader, expired)
+		needsOperator := errors.As(err, new(*replication.Problem)) && replication.ClassOf(err) != replication.Transient
+		if err == nil || needsOperator || s.conn.IsClosed() || !s.mayWait() {
+			return behind, err
+		}
+		if attempt == 1 {
+			s.log.Info().Err(err).Str("relay", reader.Relay).Msg("waiting for the positions of an unlisted relay")
+		}
+		if err := confirmPoll.Wait(ctx, attempt); err != nil {
+			return false, err
+		}
+		if err := s.reload(ctx, reader); err != nil {
+			return false, err
+		}
+	}
+}
+
+func (s *pass) reload(ctx context.Context, reader *catalog.Reader) error {
+	readers, err := query(ctx, &s.session, func(ctx context.Context, conn *pgx.Conn) (map[uint32][]catalog.Reader, error) {
+		return s.cfg.Progress.Readers(ctx, conn, []*catalog.Table{s.table})
+	})
+	for _, current := range readers[s.table.OID] {
+		if sameReader(current, *reader) {
+			*reader = current
+		}
+	}
+	return err
+}
+
+func sameReader(a, b catalog.Reader) bool { return a.Relay == b.Relay && a.Table.OID == b.Table.OID }
+
+func (s *pass) mayWait() bool {
+	return s.baseline != nil && s.late == nil && time.Since(s.baseline.at) < s.cfg.ConfirmTimeout
+}
+
+// awaitUnlisted sets needs.stalled if expired rows stay for a relay whose needs are unknown, or for an unlisted one that
+// makes no progress. Nothing scrapes the metrics of a single pass, so without that failure, the table would grow unnoticed.
 func (s *pass) awaitUnlisted(ctx context.Context, expired string) error {
 	if s.baseline == nil || s.late != nil {
 		return nil
 	}
+	for _, reader := range s.needs.undecided {
+		found, err := s.hasRow(ctx, expired+" AND NOT "+s.forRowsOf(reader.Reader, "false"))
+		if found {
+			s.needs.stalled = replication.Transient.Problem(slotLag, "%w", reader.cause)
+		}
+		if found || err != nil {
+			return err
+		}
+	}
 	for _, reader := range s.readers {
-		if !slices.Contains(s.needs.behind, reader.Relay) {
+		undecided := slices.ContainsFunc(s.needs.undecided, func(u undecidedReader) bool { return sameReader(u.Reader, reader) })
+		if undecided || !slices.Contains(s.needs.behind, reader.Relay) {
 			continue
 		}
 		stalled, err := s.isStalled(ctx, reader, expired)
@@ -77,18 +129,14 @@ func (s *pass) isStalled(ctx context.Context, reader catalog.Reader, expired str
 		if err != nil || now[reader.Table.OID] != s.baseline.settled[reader.Relay][reader.Table.OID] {
 			return false, err
 		}
-		behind, untrusted := s.isBehind(ctx, reader, expired)
-		switch {
-		case !behind && untrusted == nil:
+		if behind, untrusted := s.isBehind(ctx, reader, expired); !behind && untrusted == nil {
 			return false, nil
-		case time.Since(s.baseline.at) < s.cfg.ConfirmTimeout:
-			if err := confirmPoll.Wait(ctx, attempt); err != nil {
-				return false, err
-			}
-		case behind:
+		}
+		if !s.mayWait() {
 			return true, nil
-		default: // every row is kept, but none may have expired yet
-			return s.hasRow(ctx, expired)
+		}
+		if err := confirmPoll.Wait(ctx, attempt); err != nil {
+			return false, err
 		}
 	}
 }

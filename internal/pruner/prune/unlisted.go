@@ -15,7 +15,7 @@ import (
 // relay looks like one that is down, so only an operator can release them.
 func (s *pass) keepForUnlisted(ctx context.Context, reader catalog.Reader, expired string) error {
 	store := s.cfg.Progress.Store(reader.Relay, reader.Table)
-	behind, err := s.isBehind(ctx, reader, expired)
+	behind, err := s.awaitPositions(ctx, &reader, expired)
 	if err == nil {
 		s.releaseOnly(reader, store.Prunable())
 		err = s.keepForRedrive(ctx, reader)
@@ -31,14 +31,20 @@ func (s *pass) keepForUnlisted(ctx context.Context, reader catalog.Reader, expir
 	if behind || err != nil {
 		s.needs.behind = append(s.needs.behind, reader.Relay)
 		s.needs.kept = append(s.needs.kept, reader.Relay+": undelivered rows")
+	}
+	if behind {
 		finding = fmt.Sprintf("keeping expired rows of %s for relay %s, which is down, lagging or retired. If it is in use, let it catch up",
 			reader.Table.Name, reader.Relay)
 	}
-	s.warn(errors.New(finding + ". " + seeSeveralRelays))
+	s.warn(repair.Command(errors.New(finding+". "+seeSeveralRelays), severalRelaysPage))
 	return nil
 }
 
-const seeSeveralRelays = "If it was renamed or retired, see docs/pruner.md#several-relays-on-one-outbox"
+// The remedy is a page and not the DELETE of the progress row, which would release the undelivered rows of a relay that is only down.
+const (
+	severalRelaysPage = "docs/pruner.md#several-relays-on-one-outbox"
+	seeSeveralRelays  = "If it was renamed or retired, see " + severalRelaysPage
+)
 
 // slotListName names the list of relays. A relay rejects such a list in its own slot.name.
 func slotListName() string {

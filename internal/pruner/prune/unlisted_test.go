@@ -32,7 +32,11 @@ func (r *rig) passWithAlert(want float64, change ...func(*prune.Config)) {
 	} else {
 		defer r.follow()()
 		err := r.pass(append(change, func(c *prune.Config) { c.ConfirmTimeout = 2 * time.Second })...)
-		r.refused(err, replication.Transient, secondRelay, "no progress")
+		reason := "no progress"
+		if strings.Contains(r.log.String(), "keeping all rows") {
+			reason = "cannot tell which"
+		}
+		r.refused(err, replication.Transient, secondRelay, reason)
 	}
 	families, err := registry.Gather()
 	for _, family := range families {
