@@ -95,6 +95,9 @@ func (s *pass) addFindings(found *findings) {
 	}
 	found.add(checkTable, report.OK, fmt.Sprintf("%s: retention %s (%s); proof of delivery: %s", s.table.Name, s.target.retention, s.target.ageBy, proof))
 	if s.target.inbox {
+		for _, warning := range s.needs.warnings {
+			found.add(checkTable, report.Warning, warning.Error())
+		}
 		return
 	}
 	for _, warning := range s.unverifiable() {

@@ -28,7 +28,7 @@ func (s *pass) logPolicy() {
 	if s.table.RowSecurity {
 		log.Warn().Msg("row-level security applies to this role; rows that a policy hides are neither counted nor deleted")
 	}
-	if s.rowTime != nil && !s.rowTime.Indexed {
+	if s.rowTime != nil && !s.rowTime.Indexed && !s.holdsSequenceNumbers() {
 		remedy := repair.CreateIndex(s.table.SQL(), s.rowTime.Name, s.table.Partitioned)
 		message := "the timestamp column has no index, so every pass scans the whole table"
 		if s.table.Partitioned {

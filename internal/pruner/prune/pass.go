@@ -68,6 +68,7 @@ func (s *pass) prepare(ctx context.Context) (err error) {
 	if err := s.table.Check(s.conn.Config().User); err != nil {
 		return err
 	}
+	s.warnAboutSequenceNumbers()
 	if s.target.ageBy != ByObserved {
 		err := s.transact(ctx, func(ctx context.Context) (err error) {
 			s.rowTime, err = s.readRowTime(ctx)
