@@ -2,8 +2,9 @@
 -- data: a row here commits together with the effect of the event.
 --
 -- One row for each event that a consumer has handled. Delete old ones, but keep
--- them for longer than a duplicate can be late: the topic's retention is safe, for
--- then no older record can be read again.
+-- them for longer than a duplicate can be late. An event can be resent while its
+-- row is in the outbox, and then be read for the topic's retention. So add up both
+-- retentions, and the time for which a dead letter may stay open.
 CREATE TABLE inbox (
     -- Name of the consumer: several with effects of their own may share the table.
     consumer     varchar(255) NOT NULL,

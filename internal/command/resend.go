@@ -47,7 +47,7 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 		err = again.Resend(ctx, s.Resend.Where, func(preview relay.Preview) error {
 			return confirmResend(ctx, s, p, describeResend(s, preview), len(preview.Topics) > 0)
 		})
-		err = hintAtID(err, s, s.Resend.Where)
+		err = hintAtCondition(err, s, s.Resend.Where)
 	}
 	if s.Resend.Prefix == "" {
 		err = errors.Join(err, storeDeadLetters(ctx, p, again))
@@ -138,8 +138,11 @@ func describeLateArrival(s *settings.Settings) string {
 	if s.Resend.Prefix != "" {
 		return ""
 	}
-	return "They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + verify.ResentHeader + ".\n"
+	return "They arrive after newer events of the same key: consumers that keep the latest state must ignore events with the header " + verify.ResentHeader + ".\n" +
+		inboxRisk
 }
+
+const inboxRisk = "A consumer applies an event a second time if its id has been pruned from the inbox.\n"
 
 func describeResendOrder(s *settings.Settings, preview relay.Preview) string {
 	const unordered = "are sent in storage order, which may differ from commit order. To sort them, add -snapshot.order.by COLUMNS.\n"

@@ -22,6 +22,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/verify"
@@ -37,7 +38,7 @@ func runVerify(ctx context.Context, s *settings.Settings, p daemon.Process, set 
 	})
 	report, err := audit(ctx, s, p, append([]string{settings.Program}, args...))
 	if err != nil {
-		return verifyError(hintAtID(err, s, s.Verify.Where), s.Kafka.Security)
+		return verifyError(hintAtCondition(err, s, s.Verify.Where), s.Kafka.Security)
 	}
 	if len(report.Repairs) > 0 || report.DeadLetterCommand != "" {
 		report.OmittedOptions = omitted
@@ -128,8 +129,15 @@ func auditConfig(s *settings.Settings, reader verify.Kafka, stderr io.Writer) ve
 // bareID matches a condition that is probably an event's id.
 var bareID = regexp.MustCompile(`^[\w-]*\d[\w-]*$`)
 
-// hintAtID completes PostgreSQL's error for a condition that is only an id.
-func hintAtID(err error, s *settings.Settings, condition string) error {
+// bareWords matches a condition that is probably meant as a keyword.
+var bareWords = regexp.MustCompile(`^[\pL_ -]+$`)
+
+// hintAtCondition completes PostgreSQL's error for a condition that is only an id, or a mistyped keyword.
+func hintAtCondition(err error, s *settings.Settings, condition string) error {
+	const syntaxError, undefinedColumn = "42601", "42703"
+	if bareWords.MatchString(condition) && (sqlstate.Is(err, syntaxError) || sqlstate.Is(err, undefinedColumn)) {
+		return fmt.Errorf("%w; the condition is SQL, in which true selects every row. To resend the dead letters, use -resend %s", err, verify.ResendDeadLetters)
+	}
 	if !errors.As(err, new(*pgconn.PgError)) || !bareID.MatchString(condition) {
 		return err
 	}

@@ -17,6 +17,7 @@ const replayTransactionRows = 1000
 type Replay struct {
 	database *Database
 	plan     *Plan
+	oldest   uint32 // the lowest Row.Created that is known
 }
 
 // Replay returns the rows of a plan that was made from this Database.
@@ -34,6 +35,9 @@ func (r *Replay) Unordered() (tables []string) {
 	}
 	return tables
 }
+
+// Oldest returns when the oldest row that Run has passed was created, or false if no row says that.
+func (r *Replay) Oldest() (time.Time, bool) { return time.Unix(int64(r.oldest), 0), r.oldest != 0 }
 
 // Run passes the rows to h as inserts. It may be called more than once.
 func (r *Replay) Run(ctx context.Context, h replication.Handler) error {
@@ -64,6 +68,9 @@ func (r *Replay) runTable(ctx context.Context, p *repairPlan, selected func(*Row
 	err := r.database.scanTable(ctx, t, replication.Selection{Where: p.boundedCondition(), OrderBy: t.orderBy()}, func(row *Row) error {
 		if !selected(row) {
 			return nil
+		}
+		if row.Created != 0 && (r.oldest == 0 || row.Created < r.oldest) {
+			r.oldest = row.Created
 		}
 		if open == 0 {
 			if err := h.Begin(replication.Begin{CommitLSN: r.LSN(), CommitTime: time.Now()}); err != nil {

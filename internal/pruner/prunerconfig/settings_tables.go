@@ -41,7 +41,7 @@ func (s *Settings) declareInbox(g *options.Group) {
 	options.Parsed(g, &inbox.Tables, "inbox.table", "", "comma-separated inbox `tables`, whose rows are deleted by age alone", parseNames, options.Identifier())
 	g.String(&inbox.Column, "inbox.column", "processed_at", "timestamp `column` of the inbox tables", options.NotEmpty())
 	g.Duration(&inbox.Retention, "inbox.retention", 30*24*time.Hour,
-		"age at which an inbox row is deleted; keep it above the topic's retention", options.AtLeast(time.Duration(0)))
+		"age at which an inbox row is deleted; keep it above the outbox's and the topic's retention together, plus the age of any open dead letter", options.AtLeast(time.Duration(0)))
 }
 
 func (s *Settings) declarePartitions(g *options.Group) {
