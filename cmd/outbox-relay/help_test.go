@@ -32,3 +32,32 @@ func TestShortHelpFitsTwoScreens(t *testing.T) {
 		t.Errorf("want at most 55 lines, with the examples, then -config and the other options, then -help all:\n%s", help)
 	}
 }
+
+func TestShortHelpHasEveryCommand(t *testing.T) {
+	t.Parallel()
+	_, help, _ := execute(t, nil, "-h")
+	for _, command := range []string{"setup", "check", "verify", "resend"} {
+		if !strings.Contains(help, "\n  -"+command) {
+			t.Errorf("the help lacks -%s:\n%s", command, help)
+		}
+	}
+}
+
+func TestHelpForOneOption(t *testing.T) {
+	t.Parallel()
+	for topic, want := range map[string][]string{
+		"resend":    {"-resend condition", "dead-letters", "-resend.confirm"},
+		"slot.name": {"-slot.name"},
+		"database":  {"-database.url"},
+	} {
+		code, help, _ := execute(t, nil, "-help", topic)
+		for _, text := range want {
+			if code != 0 || !strings.Contains(help, text) || strings.Contains(help, "  -bootstrap.servers") {
+				t.Errorf("-help %s: want exit code 0, %q and no other options; got %d:\n%s", topic, text, code, help)
+			}
+		}
+	}
+	if code, _, _ := execute(t, nil, "-help", "nothing"); code == 0 {
+		t.Error("an unknown name is accepted")
+	}
+}

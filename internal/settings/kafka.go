@@ -31,7 +31,7 @@ func (s *Settings) declareKafka(g *options.Group) {
 
 func (s *Settings) declareTopics(g *options.Group) {
 	t := &s.Kafka.TopicCreation
-	g.Bool(&t.Enable, "topic.creation.enable", false, "create missing topics instead of relying on the brokers' auto.create.topics.enable")
+	g.Bool(&t.Enable, "topic.creation.enable", false, "create missing topics; otherwise, that is left to the brokers' auto.create.topics.enable")
 	g.Int(&t.Partitions, "topic.creation.default.partitions", -1, "partition count of created topics; -1 uses the broker default", options.AtLeast(-1), options.AtMost(100_000))
 	g.Int(&t.ReplicationFactor, "topic.creation.default.replication.factor", -1, "replication factor of created topics; -1 uses the broker default", options.AtLeast(-1), options.AtMost(1000))
 }

@@ -59,7 +59,7 @@ type Settings struct {
 // common are the options that -help shows.
 var common = []string{
 	"config", "database.url", "database.password.file", "bootstrap.servers", "table.include.list", "mode", "slot.name",
-	"route.topic.replacement", "topic.creation.enable", "transactional.id", "errors.tolerance", "setup", "check", "verify",
+	"route.topic.replacement", "topic.creation.enable", "transactional.id", "errors.tolerance", "setup", "check", "verify", "resend",
 }
 
 var examples = []string{`# Set up the database as an administrator, once or in every deployment:

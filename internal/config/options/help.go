@@ -26,8 +26,17 @@ func (s *Set) asked(line []Assignment) *InfoError {
 
 func (s *Set) help(_ context.Context, asked *InfoError) (string, error) {
 	var b strings.Builder
+	if named := s.family(asked.Value); len(named) > 0 {
+		usage(&b, named)
+		return b.String(), nil
+	}
 	err := s.Usage(&b, asked.Value == "all")
 	return b.String(), err
+}
+
+// family returns the option with a name, and those whose names continue it after a dot.
+func (s *Set) family(name string) []*Option {
+	return slices.DeleteFunc(slices.Collect(s.each()), func(o *Option) bool { return !strings.HasPrefix(o.name+".", name+".") })
 }
 
 // width is that of the narrowest terminal Usage is written for, in columns.

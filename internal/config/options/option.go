@@ -121,6 +121,8 @@ type Option struct {
 	wrong    bool
 	lacks    bool // the text is no value yet
 
+	alsoAllows func(text string) bool // values besides those in allowed; may be nil
+
 	alias       bool   // an old name, which holds no value itself
 	deprecation string // advice for users of a deprecated option
 }
@@ -151,7 +153,7 @@ func (o *Option) allow(text string) (string, error) {
 			return value, nil
 		}
 	}
-	if len(o.allowed) > 0 {
+	if len(o.allowed) > 0 && (o.alsoAllows == nil || !o.alsoAllows(text)) {
 		return "", fmt.Errorf("is not one of %s", strings.Join(o.allowed, ", "))
 	}
 	return text, nil
