@@ -39,6 +39,7 @@ var layers = [][]string{
 	{"internal/config", "router/kafka"},
 	{"internal/process/daemon", "internal/kafka/receipt", "internal/kafka/recordsize"},
 	{"replication", "router"},
+	{"internal/postgres/slotguard"},
 	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},
 	{"internal/postgres/pgsession", "schema", "offsets"},
 	{"internal/postgres", "internal/kafka", "internal/auth", "internal/process/metricdesc"},
@@ -158,6 +159,11 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/postgres/dbstate", "internal/progress/cursor",
 		}},
 		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|<>|!=|IS|IN|NOT|WHEN)|invalidation_reason`, []string{"internal/postgres/dbstate"}},
+		{"drops or advances a slot; use package slotguard", `pg_drop_replication_slot|pg_replication_slot_advance|pg_logical_slot_get|DROP_REPLICATION_SLOT`, []string{
+			"internal/postgres/slotguard",
+			// These only print the statement for an operator, with what it loses.
+			"replication/slot.go", "replication/errors.go", "replication/start/shards_migration.go", "internal/engine/source/slot.go",
+		}},
 		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
 			"internal/pruner/catalog", "internal/setup/ddl",
 		}},

@@ -12,35 +12,27 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 )
 
 // Advance confirms a position on the configured slot once no process is reading it. Every event up to that position
 // must have been delivered.
 func Advance(ctx context.Context, cfg Config, to pglogrepl.LSN) error {
-	err := execOnInactiveSlot(ctx, &cfg, `SELECT pg_catalog.pg_replication_slot_advance(slot_name, $2::text::pg_lsn)
-		FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND confirmed_flush_lsn < $2::text::pg_lsn`, cfg.Slot, to.String())
-	if err != nil {
-		return fmt.Errorf("advance replication slot %q to %s: %w", cfg.Slot, to, err)
-	}
-	return nil
+	return onInactiveSlot(ctx, &cfg, func(ctx context.Context, conn *pgx.Conn) error { return slotguard.Advance(ctx, conn, cfg.Slot, to) })
 }
 
-// DropSlot drops the configured slot once no process is reading it. A missing slot is not an error.
+// DropSlot drops the configured slot, with any events that wait in it, once no process is reading it. A missing slot is not an error.
 func DropSlot(ctx context.Context, cfg Config) error {
-	err := execOnInactiveSlot(ctx, &cfg, `SELECT pg_catalog.pg_drop_replication_slot(slot_name)
-		FROM pg_catalog.pg_replication_slots WHERE slot_name = $1 AND database = current_database()`, cfg.Slot)
-	if err != nil {
-		return fmt.Errorf("drop replication slot %q: %w", cfg.Slot, err)
-	}
-	return nil
+	return onInactiveSlot(ctx, &cfg, func(ctx context.Context, conn *pgx.Conn) error {
+		return slotguard.Drop(ctx, conn, cfg.Slot, slotguard.LossAccepted())
+	})
 }
 
-// execOnInactiveSlot retries while the slot is active: a walsender releases it shortly after its connection closes.
-func execOnInactiveSlot(ctx context.Context, cfg *Config, sql string, args ...any) error {
+// onInactiveSlot retries while the slot is active: a walsender releases it shortly after its connection closes.
+func onInactiveSlot(ctx context.Context, cfg *Config, change func(context.Context, *pgx.Conn) error) error {
 	return pgsession.WithConn(ctx, cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
 		for {
-			// Advancing a slot decodes the WAL up to the position.
-			err := pgsession.Tx{Timeout: pgsession.NoTimeout}.Exec(ctx, conn, sql, args...)
+			err := change(ctx, conn)
 			if Reason(err) != repair.ReasonSlotActive {
 				return err
 			}
@@ -49,4 +41,11 @@ func execOnInactiveSlot(ctx context.Context, cfg *Config, sql string, args ...an
 			}
 		}
 	})
+}
+
+// dropAndResend returns the advice to give up a slot that cannot be decoded, and to send the events from the table.
+func dropAndResend(slot string) string {
+	return fmt.Sprintf("%s. To accept that, stop all relays and drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\n"+
+		"Unless slot recovery is on, then resend the table's rows by starting once with:\n\t%s",
+		slotguard.DropWarning, Literal(slot), repair.With("snapshot.mode", "when_needed"))
 }

@@ -95,8 +95,8 @@ func AnchorDeleted(t *cursor.Table) string {
 
 // Unrecoverable is the error that exits with code 3, with the statement after which the next start continues.
 func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) error {
-	label, readable := cause, cause == SlotRecreated || cause == RowsNotStreamed
-	if readable {
+	label := cause
+	if cause == SlotRecreated || cause == RowsNotStreamed {
 		label = SlotLost
 	}
 	problem := func(advice string) error {
@@ -111,11 +111,21 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	if row.State.Unchecked != nil {
 		return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptUncheckedSQL(row))
 	}
-	if readable { // after polling, the stream's filter would discard them
-		advice += "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() +
-			"; let a relay with " + repair.Setting("slot.recover", "false") + " catch up, and stop it. "
+	return repair.SQL(problem(advice+s.drainAdvice(cause)+"let the next start send what the outbox still has"), s.acceptAllSQL())
+}
+
+// drainAdvice says how to send the events of a readable slot, which the stream's filter would discard after polling.
+func (s Store) drainAdvice(cause RecoveryCause) string {
+	accept := "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() + "; "
+	off := repair.With("slot.recover", "false")
+	if cause == SlotRecreated { // the slot's events are newer than those that it has skipped, so they must come last
+		return accept + "and start once with " + off.With("snapshot.mode", "always").String() + ", which sends the table's rows and then the slot's events. " +
+			"If it was Debezium that read the slot, it has sent those rows, so omit the snapshot. Only to skip all this and lose the slot's events, "
 	}
-	return repair.SQL(problem(advice+"Only after that, let the next start send what the outbox still has"), s.acceptAllSQL())
+	if cause == RowsNotStreamed {
+		return accept + "let a relay with " + off.String() + " catch up, and stop it. A key whose newest row was deleted may end on an older event. Only after that, "
+	}
+	return "Only after that, "
 }
 
 // DoubtError explains a Row.Doubt.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -93,13 +93,8 @@ func (s Store) clearDoubtSQL() string {
 	return s.fill(`UPDATE $progress SET doubt = NULL WHERE name = `) + replication.Literal(s.Relay)
 }
 
-// DropSlotIfPolled drops the relay's slot, but only while all tables are polled and the slot is still at confirmed.
-func (s Store) DropSlotIfPolled(ctx context.Context, conn *pgx.Conn, confirmed pglogrepl.LSN) error {
-	_, err := conn.Exec(ctx, s.fill(`SELECT pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots
-		WHERE slot_name = $1::text AND NOT active AND coalesce(confirmed_flush_lsn, '0/0') = $2::text::pg_lsn
-			AND (SELECT bool_and(mode = 'polling' AND NOT fresh) FROM $progress WHERE name = $1::text)`), s.Relay, confirmed.String())
-	if err != nil {
-		return fmt.Errorf("drop replication slot %q: %w", s.Relay, err)
-	}
-	return nil
+// DropSlotIfPolled drops the relay's slot if it is unreadable, but only while all tables are polled.
+func (s Store) DropSlotIfPolled(ctx context.Context, conn *pgx.Conn) error {
+	polled := s.fill(`SELECT bool_and(mode = 'polling' AND NOT fresh) FROM $progress WHERE name = s.slot_name::text`)
+	return slotguard.Drop(ctx, conn, s.Relay, slotguard.Unreadable().And("NOT s.active").And(polled))
 }

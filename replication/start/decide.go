@@ -116,11 +116,6 @@ func (j *judge) moreSenders() error {
 // slot judges the slot, or whether a missing one may be made.
 func (j *judge) slot() {
 	name, s := j.cfg.Slot, j.Slot
-	if j.unfinishedSnapshot() && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
-		j.note("slot", true, &replication.Remedy{Start: repair.With("snapshot.mode", "initial").String(), Err: replication.Configuration.Problem("snapshot_unfinished",
-			"the snapshot for replication slot %q was not finished. It must be repeated, which sends its rows again "+
-				"(see docs/design/setup.md#an-unfinished-snapshot)", name)})
-	}
 	switch {
 	case s == nil:
 		j.note("slot", true, j.mayMakeSlot())
@@ -133,6 +128,13 @@ func (j *judge) slot() {
 		j.note("slot", true, replication.Human.Problem("slot_position", "replication slot %q has no confirmed position", name))
 	default:
 		j.note("slot", true, j.unusable())
+		j.note("slot", false, j.foreignReader())
+	}
+	// This comes second, because the remedy for an unusable slot also repeats the snapshot.
+	if j.unfinishedSnapshot() && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
+		j.note("slot", true, &replication.Remedy{Start: repair.With("snapshot.mode", "initial").String(), Err: replication.Configuration.Problem("snapshot_unfinished",
+			"the snapshot for replication slot %q was not finished. It must be repeated, which sends its rows again "+
+				"(see docs/design/setup.md#an-unfinished-snapshot)", name)})
 	}
 	if j.snapshotDue() {
 		j.note("snapshot", true, j.readable())
@@ -149,8 +151,16 @@ func (j *judge) fitsSlot() error {
 	return err
 }
 
-// unusable tells why the slot cannot be gone on with; nil if it can.
+// unusable tells why the slot cannot be gone on with; nil if it can. For WhenNeeded, a snapshot makes up for what a moved slot has skipped.
 func (j *judge) unusable() error {
+	if err := j.unreadable(); err != nil || j.cfg.Snapshot == WhenNeeded || !j.replaced() {
+		return err
+	}
+	return j.replacedSlot()
+}
+
+// unreadable tells why the slot has no events to offer; nil if it may have.
+func (j *judge) unreadable() error {
 	name, s := j.cfg.Slot, j.Slot
 	if reason, lost := s.Lost(); lost {
 		return j.sendAgain(repair.ReasonSlotLost, "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
@@ -160,16 +170,7 @@ func (j *judge) unusable() error {
 		return j.sendAgain(repair.ReasonSlotAhead, "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}
-	if j.replaced() {
-		return j.replacedSlot()
-	}
 	return nil
-}
-
-// replaces reports that the slot, or the marker of its snapshot, is to be dropped and made anew.
-func (j *judge) replaces() bool {
-	_, markerLost := j.Marker.Lost()
-	return j.cfg.Snapshot == WhenNeeded && (markerLost || j.Slot != nil && j.fitsSlot() == nil && j.unusable() != nil)
 }
 
 // own is how many slots there are of this relay, the marker included.
@@ -208,7 +209,8 @@ func (j *judge) mayMakeSlot() error {
 
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.
 func (j *judge) snapshotDue() bool {
-	return j.cfg.Snapshot.wanted() && (j.Slot == nil || j.unfinishedSnapshot() || (j.cfg.Snapshot == Always || j.cfg.resends()) && !j.memory.Snapshotted || j.replaces())
+	requested := (j.cfg.Snapshot == Always || j.cfg.resends()) && !j.memory.Snapshotted
+	return j.cfg.Snapshot.wanted() && (j.Slot == nil || j.unfinishedSnapshot() || requested || j.replaces() || j.keepsMovedSlot())
 }
 
 // forgotten reports that the slot stands before what this process has confirmed: the server
@@ -297,6 +299,7 @@ func (f *Facts) after(cfg *Config, step Step, m *Memory) bool {
 		slot.Failover = cfg.Failover
 		f.Slot = &slot
 	case CopyMarker:
+		slot.ConfirmedFlushLSN = max(1, min(slot.ConfirmedFlushLSN, f.Marker.ConfirmedFlushLSN))
 		f.Slot = &slot
 	case MakeMarker:
 		f.Marker, f.record.Limit = &slot, 0
@@ -313,9 +316,11 @@ func (f *Facts) after(cfg *Config, step Step, m *Memory) bool {
 	case TakeLock:
 		f.Lock, f.LockMine = Holder{PID: 1}, true
 	case DropSlots:
-		f.Slot, f.Marker, f.record.Limit = nil, nil, 0
+		if f.Slot, f.record.Limit = nil, 0; f.unreadableSlot(f.Marker) {
+			f.Marker = nil
+		}
 	case ReadSnapshot:
-		f.Marker, f.record.SnapshotUnfinished, m.Snapshotted = nil, false, true
+		f.Marker, f.record.SnapshotUnfinished, f.record.Limit, m.Snapshotted = nil, false, 0, true
 		if f.commentIs(cfg, commentSnapshot) {
 			return f.after(cfg, NoteSlot, m)
 		}

@@ -99,6 +99,17 @@ var (
 	partitioned = func(t *Table) { t.Kind = "p" }
 )
 
+var (
+	moved      change = func(w *world) { w.record.Writable, w.record.Limit = true, 40 }
+	markerLost change = func(w *world) { w.Marker.WALStatus = "lost" }
+)
+
+func markerAt(at LSN) change {
+	return func(w *world) {
+		w.Marker = &Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: at}
+	}
+}
+
 // confirmed is what the process has confirmed in an earlier session.
 func confirmed(at pglogrepl.LSN) change {
 	return func(w *world) {
@@ -245,7 +256,14 @@ var cases = []struct {
 	{"when_needed, gone under a relay that had it", all(noSlot, had, reads, mode(WhenNeeded)), "lock marker copy snapshot stream"},
 	{"when_needed, lost", all(lost, reads, mode(WhenNeeded)), "lock drop marker copy snapshot stream"},
 	{"when_needed, ahead of the server", all(ahead, reads, mode(WhenNeeded)), "lock drop marker copy snapshot stream"},
-	{"when_needed, and the marker is lost", all(marker, reads, func(w *world) { w.Marker.WALStatus = "lost" }, mode(WhenNeeded)), "lock drop marker copy snapshot stream"},
+	{"when_needed, and the marker is lost", all(marker, reads, func(w *world) { w.Marker.WALStatus = "lost" }, mode(WhenNeeded)), "lock snapshot stream"},
+	{"when_needed, the slot is gone and the marker lost", all(noSlot, markerAt(40), markerLost, reads, mode(WhenNeeded)), "lock drop marker copy snapshot stream"},
+	{"when_needed, lost, and the marker is readable", all(lost, markerAt(40), reads, mode(WhenNeeded)), "lock drop copy snapshot stream"},
+	{"when_needed, moved by another program", all(moved, reads, mode(WhenNeeded)), "lock snapshot stream"},
+	{"when_needed, moved, without SELECT", all(moved, mode(WhenNeeded)), "refuse privilege"},
+	{"when_needed, moved beyond its marker", all(moved, markerAt(40), reads, mode(WhenNeeded)), "lock drop copy snapshot stream"},
+	{"initial, moved beyond its marker", all(moved, markerAt(40), reads, mode(Initial)), "refuse slot_lost"},
+	{"initial, beyond its marker without a limit", all(markerAt(40), reads, mode(Initial)), "lock drop copy snapshot stream"},
 	{"when_needed, lost, without SELECT", all(lost, mode(WhenNeeded)), "refuse privilege"},
 	{"when_needed, lost, and a column that is needed is missing", all(lost, reads, table(noPayload), mode(WhenNeeded)), "refuse table_columns"},
 	{"when_needed, lost, and the table is not published", all(lost, reads, table(unpublished), mode(WhenNeeded)), "refuse publication_shape"},

@@ -3,6 +3,7 @@ package start
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
@@ -18,24 +19,63 @@ func (c *Config) store() progress.Store {
 	return progress.Store{Table: c.Progress, Relay: c.Slot}
 }
 
-// replaced reports that another program has recreated, advanced or read the slot. A relay that
-// cannot store its limit confirms beyond it, and slot recovery decides for itself once it has a checkpoint.
+// replaced reports that another program has recreated, advanced or read the slot. Slot recovery decides
+// for itself once it has a checkpoint.
 func (j *judge) replaced() bool {
+	return !j.recovers() && !j.heldByOther() && !j.cfg.resends() && j.beyondLimit()
+}
+
+func (j *judge) recovers() bool { return j.cfg.Recover && j.record.Checkpointed }
+
+func (j *judge) heldByOther() bool { return j.Slot.Active && j.Slot.ActivePID != j.Self }
+
+// beyondLimit reports that no relay has confirmed the slot's position. A relay that cannot store its limit confirms beyond it.
+func (j *judge) beyondLimit() bool {
 	at, last := pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.memory.Position
-	if j.cfg.Recover && j.record.Checkpointed || !j.record.Writable || j.History.SystemID == "" || j.sameServer(last) && at <= last.Confirmed {
-		return false
-	}
-	if j.Slot.Active && j.Slot.ActivePID != j.Self || j.cfg.resends() {
+	if !j.record.Writable || j.History.SystemID == "" || (j.sameServer(last) && at <= last.Confirmed) {
 		return false
 	}
 	return j.record.Exceeded(at, progress.HistoryOf(j.History))
 }
 
+// keepsMovedSlot reports that a snapshot must send the rows that the slot has skipped, and the slot then its own events.
+// Those are the newer ones, so each key ends on its newest event.
+func (j *judge) keepsMovedSlot() bool {
+	return j.cfg.Snapshot == WhenNeeded && j.fitsSlot() == nil && j.replaced()
+}
+
 func (j *judge) replacedSlot() error {
-	remedy := j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: another program recreated, advanced or read the slot, "+
-		"so events may be missing in Kafka", j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
-	remedy.Then += ". Only if nothing is missing, as after pg_upgrade or a rollback to an older release, accept the slot with " +
+	remedy := j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
+		"another program recreated, advanced or read the slot. If that was Debezium, it has sent those events: skip the recovery, "+
+		"and run only the last statement below. Otherwise events may be missing in Kafka; those that still wait in the slot are kept",
+		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
+	remedy.Then += ". Only if nothing is missing, as after going back to Debezium, pg_upgrade or a rollback to an older release, accept the slot with " +
 		j.cfg.store().ForgetLimitSQL() + ";"
+	return remedy
+}
+
+// debeziumApplication begins the application_name of a connector's connections.
+const debeziumApplication = "Debezium"
+
+// foreignReader warns about what a relay will find once the slot's reader has stopped. A relay stores its limit before it
+// confirms, so a reader beyond the limit keeps none. Debezium confirms only once a minute, so its name counts too.
+func (j *judge) foreignReader() error {
+	debezium := j.record.Writable && j.record.Limit != 0 && strings.HasPrefix(j.Slot.Holder, debeziumApplication)
+	if !j.heldByOther() || j.cfg.resends() || (!debezium && !j.beyondLimit()) {
+		return nil
+	}
+	remedy := &repair.Problem{SQL: []string{j.cfg.store().ForgetLimitSQL()}}
+	consequence := "exit with code 3"
+	switch {
+	case j.recovers():
+		consequence = "resend every row after its old checkpoint, or exit with code 3 if rows were deleted"
+		remedy.Start = repair.With("slot.recover", "false").String()
+	case j.cfg.Snapshot == WhenNeeded:
+		consequence = "resend the whole table"
+	}
+	remedy.Err = fmt.Errorf("replication slot %q is being read by %s (pid %d), which does not record its progress in %s. "+
+		"When the relay takes over, it will find the slot moved, and %s. If that reader delivers the events, as Debezium does, accept the slot",
+		j.cfg.Slot, j.Slot.Holder, j.Slot.ActivePID, j.cfg.Progress, consequence)
 	return remedy
 }
 
@@ -85,16 +125,15 @@ func (s *Session) recordSnapshot(ctx context.Context, f *Facts) error {
 
 // acceptSlot sets the limit of a slot that begins with this snapshot. The first stream would be too
 // late for that: nothing confirms the slot until then, so it may well be invalidated and replaced.
+//
+// It must follow BeginSnapshot, or a crash would leave a moved slot accepted and its skipped rows unsent. Its commit waits for
+// synchronous standbys after every commit that the slot has skipped, so the snapshot sees those.
 func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
 	created := f.Marker != nil && f.record.Limit == 0
-	if !created && !s.cfg.resends() {
+	if !created && !s.cfg.resends() && !s.judge(f).keepsMovedSlot() {
 		return nil
 	}
-	joins := f.Slot
-	if created && s.exported != "" { // a slot manager may have created the slot before the marker was copied
-		joins = f.Marker
-	}
-	return s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(joins.ConfirmedFlushLSN), progress.HistoryOf(f.History))
+	return s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(f.History))
 }
 
 func (s *Session) clearSnapshotRecord(ctx context.Context, conn *pgx.Conn) error {

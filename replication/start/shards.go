@@ -13,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -173,7 +174,7 @@ func (j *judge) checkShards() {
 			Err: err,
 			SQL: missing,
 			Then: "drop the slots of those shards, which cannot be read across the gap, and start their relays once with " +
-				repair.Setting("snapshot.mode", "when_needed") + ", which resends their rows that are still in the table",
+				repair.Setting("snapshot.mode", "when_needed") + ", which resends their rows that are still in the table. " + slotguard.DropWarning,
 		})
 	}
 	for _, member := range j.cfg.otherShards() {

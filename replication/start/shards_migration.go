@@ -74,7 +74,7 @@ func (j *judge) nextMigrationStep(shardSlots []string) error {
 	if err := j.checkMigrationTarget(); err != nil {
 		return err
 	}
-	if j.Publication == nil || !j.Slot.created() || j.unusable() != nil {
+	if j.Publication == nil || !j.Slot.created() || j.unreadable() != nil {
 		return &replication.Remedy{
 			Err:  step(1, "create the unsharded slot, with each statement in its own transaction"),
 			SQL:  j.createUnshardedSQL(),

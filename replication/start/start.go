@@ -76,8 +76,8 @@ const (
 	InitialOnly SnapshotMode = "initial_only"
 	// Always takes one at each start of the process.
 	Always SnapshotMode = "always"
-	// WhenNeeded is Initial, and replaces a slot that cannot be gone on with by a new
-	// one with a snapshot, where the other modes stop for a person to decide.
+	// WhenNeeded is Initial, and also takes a snapshot where the other modes stop for a person to decide.
+	// It replaces a slot that cannot be read. It keeps one that another program has moved, and streams it afterwards.
 	WhenNeeded SnapshotMode = "when_needed"
 )
 
@@ -195,6 +195,8 @@ func (s *Session) read(ctx context.Context) (*Facts, error) {
 	return f, nil
 }
 
+func (s *Session) judge(f *Facts) *judge { return &judge{cfg: s.cfg, Facts: f, memory: s.memory} }
+
 // Close gives the connections back, without regard to what was going on.
 func (s *Session) Close() {
 	if s.Stream != nil {
@@ -306,7 +308,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case TakeLock:
 		return false, s.tryLockSnapshot(ctx)
 	case DropSlots:
-		return false, errors.Join(dropSlot(ctx, s.sql, s.cfg.Slot), dropSlot(ctx, s.sql, MarkerName(s.cfg.Slot)))
+		return false, s.dropSlots(ctx)
 	case MakeMarker:
 		err := s.makeMarker(ctx)
 		return errors.Is(err, context.DeadlineExceeded), err
@@ -359,6 +361,10 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	}
 	if f.Slot == nil || f.Slot.Active && f.Slot.ActivePID != f.Self { // one that met an error at once is free again
 		return true, replication.Transient.Problem("two_servers", "the SQL and replication connections reached different servers: they disagree about slot %q; use an address that always leads to the primary", s.cfg.Slot)
+	}
+	if s.judge(f).snapshotDue() { // streaming would overwrite the evidence that the slot was moved just now
+		s.relink(ctx)
+		return false, nil
 	}
 	at := pglogrepl.LSN(f.Slot.ConfirmedFlushLSN)
 	if last.Confirmed != 0 && at > max(last.Confirmed, f.record.Limit) {

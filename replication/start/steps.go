@@ -57,16 +57,6 @@ func (s *Session) makePublication(ctx context.Context, f *Facts) error {
 	return nil
 }
 
-// dropSlot drops a slot that may be gone already.
-func dropSlot(ctx context.Context, conn *pgx.Conn, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	if err := pgsession.Exec(ctx, conn, `SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots WHERE slot_name = $1`, name); err != nil {
-		return fmt.Errorf("drop replication slot %q: %w", name, err)
-	}
-	return nil
-}
-
 func (s *Session) makeSlot(ctx context.Context, f *Facts) error {
 	options := "NOEXPORT_SNAPSHOT" // the form that 14 understands
 	if s.cfg.Failover && f.KeepsCopies() {
@@ -200,7 +190,7 @@ func (s *Session) FinishSnapshot(ctx context.Context) error {
 		if err := s.clearSnapshotRecord(ctx, conn); err != nil {
 			return err
 		}
-		return dropSlot(ctx, conn, MarkerName(s.cfg.Slot))
+		return s.dropMarker(ctx, conn)
 	})
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ func TestPublicationIsChanged(t *testing.T) {
 		remedy []string // for the rows in the WAL, if the relay ends
 	}{
 		{name: "dropped", change: `DROP PUBLICATION outbox_relay`, ends: true, code: exitHuman, word: "publication",
-			remedy: []string{"pg_drop_replication_slot", "-snapshot.mode when_needed"}},
+			remedy: []string{"logical messages and deleted rows", "pg_drop_replication_slot", "-snapshot.mode when_needed"}},
 		{name: "without the table", change: `ALTER PUBLICATION outbox_relay DROP TABLE outbox`, code: exitConfig, word: "does not include",
 			repair: `ALTER PUBLICATION outbox_relay ADD TABLE outbox`},
 		{name: "without inserts", change: `ALTER PUBLICATION outbox_relay SET (publish = 'update')`, code: exitConfig, word: "does not publish inserts",

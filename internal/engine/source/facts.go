@@ -160,7 +160,7 @@ func (s *Settings) readTables(ctx context.Context, state State, purpose Purpose)
 			return nil
 		}
 		if state.Recover && state.Recorded != polling.NoMode && state.SlotRecorded {
-			t.Recovery = new(checkpoint.Predict(ctx, conn, *s.Polling, found.Ready))
+			t.Recovery = new(checkpoint.Predict(ctx, conn, *s.Polling, s.Replication.Publication, found.Ready))
 		}
 		if state.involvesPolling() {
 			t.Relations, err = describeAll(ctx, conn, found.Ready)

@@ -104,7 +104,7 @@ func (m *Manager) resolveRecovery(state State) {
 	if state.RecoverySetUp && !state.Recover && !m.warnedOff {
 		m.warnedOff = true
 		m.cfg.Log.Warn().Str("by", cmp.Or(m.cfg.RecoverOffBy, "a standby server")).
-			Msg("slot recovery is set up but turned off; the checkpoint is discarded, and a lost slot will need a manual recovery")
+			Msg("slot recovery is set up but turned off; once this relay streams, a lost slot will need a manual recovery")
 	}
 	if state.Recover && !m.effective.Recover {
 		m.cfg.Log.Info().Msg("slot recovery is on, because the database has it set up")

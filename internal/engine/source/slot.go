@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -49,7 +50,7 @@ func (s *Settings) SlotUsage(ctx context.Context) (usage *SlotUsage, err error) 
 // UnusedSlotError describes a slot that remains after a switch to polling.
 func UnusedSlotError(name string) error {
 	return &replication.Remedy{
-		Err: fmt.Errorf("replication slot %q is not read in polling mode and retains WAL until it is dropped", name),
+		Err: fmt.Errorf("replication slot %q is not read in polling mode and retains WAL until it is dropped. %s", name, slotguard.DropWarning),
 		SQL: []string{"SELECT pg_drop_replication_slot(" + replication.Literal(name) + ")"},
 	}
 }
@@ -57,11 +58,6 @@ func UnusedSlotError(name string) error {
 // dropLostSlot makes room for a new slot. That is safe only while the table is polled.
 func (s *Settings) dropLostSlot(ctx context.Context) error {
 	return s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		const drop = `SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots s
-			WHERE slot_name = $1 AND database = current_database() AND plugin = 'pgoutput' AND NOT active AND ` + dbstate.SlotLostSQL
-		if _, err := conn.Exec(ctx, drop, s.Replication.Slot); err != nil {
-			return fmt.Errorf("drop lost replication slot %q: %w", s.Replication.Slot, err)
-		}
-		return nil
+		return slotguard.Drop(ctx, conn, s.Replication.Slot, slotguard.Unreadable().And("s.plugin = 'pgoutput' AND NOT s.active"))
 	})
 }

@@ -34,7 +34,7 @@ var ErrNoCheckpoint = repair.Sentinel(func() string {
 })
 
 // Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
-func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready []*eligibility.Table) Forecast {
+func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, publication string, ready []*eligibility.Table) Forecast {
 	cfg := config{Config: shared}
 	rows, err := cfg.loadLive(ctx, conn)
 	if err != nil {
@@ -43,7 +43,7 @@ func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready 
 	tracked := slices.DeleteFunc(slices.Clone(rows), func(row progress.Row) bool {
 		return !slices.ContainsFunc(ready, func(t *eligibility.Table) bool { return t.OID == row.OID })
 	})
-	return cfg.predict(ctx, conn, rows, tracked)
+	return cfg.predict(ctx, conn, publication, rows, tracked)
 }
 
 // CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
@@ -52,12 +52,12 @@ func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, ready 
 func CheckRecovery(ctx context.Context, shared progress.Config) error {
 	cfg := config{Config: shared}
 	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
-		forecast := cfg.predict(ctx, conn, rows, rows)
+		forecast := cfg.predict(ctx, conn, "", rows, rows)
 		return cmp.Or(forecast.Refusal, forecast.Risk)
 	})
 }
 
-func (c *config) predict(ctx context.Context, conn *pgx.Conn, rows, tracked []progress.Row) (forecast Forecast) {
+func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string, rows, tracked []progress.Row) (forecast Forecast) {
 	slot, cause, err := c.readSlot(ctx, conn)
 	lost := cause != ""
 	if err == nil && !lost {
@@ -68,6 +68,9 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, rows, tracked []pr
 	}
 	if streamed := streamedOnly(slices.Clone(rows)); cause != "" && anyCheckpoint(streamed) {
 		forecast.Recovers, forecast.Refusal = true, c.refusal(ctx, conn, streamed, cause)
+		if !lost && forecast.Refusal == nil {
+			forecast.Refusal = c.checkDeleted(ctx, publication, streamed, cause)
+		}
 	}
 	if !lost && len(tracked) < len(rows) && lacksPrivilege(cause, forecast.Refusal) { // the relay stops with the tables' problems
 		return Forecast{Recovers: true}

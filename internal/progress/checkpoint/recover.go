@@ -21,7 +21,7 @@ import (
 type RecoveryStarted struct{ Cause progress.RecoveryCause }
 
 func (r *RecoveryStarted) Error() string {
-	return "the replication slot " + progress.DescribeCause(r.Cause) + "; polling from the last checkpoint"
+	return "the replication slot " + progress.DescribeCause(r.Cause) + "; polling from the last checkpoint, which misses rows that are deleted before it reads them"
 }
 
 // Recover switches to polling if the slot is unusable, and returns why. It also drops such a
@@ -94,9 +94,9 @@ func (s *Session) RecoverUndecodable(ctx context.Context, acked pglogrepl.LSN) e
 // RecoverOlderRows starts a recovery after the stream has ended with ErrOlderRows. It returns
 // a *RecoveryStarted, or why it cannot start.
 func (s *Session) RecoverOlderRows(ctx context.Context, acked pglogrepl.LSN) error {
-	ctx, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
+	flushing, cancel := context.WithTimeout(ctx, pinnedsql.Timeout)
 	defer cancel()
-	if err := s.Flush(ctx, acked, false); err != nil {
+	if err := s.Flush(flushing, acked, false); err != nil {
 		return err
 	}
 	return s.recoverUnstreamed(ctx)
@@ -118,6 +118,9 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
 func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
+	if err := s.cfg.checkDeleted(ctx, s.stream.Publication, streamedOnly(slices.Clone(rows)), cause); err != nil {
+		return err
+	}
 	switched, err := s.cfg.switchToPolling(ctx, s.link.conn, rows, cause)
 	if switched {
 		s.recovering = true

@@ -35,6 +35,8 @@ import (
 type Stream struct {
 	Start replication.Position
 	Slot  start.Slot // as it was once the stream held it
+	// Publication is the one through which the slot is read, or "" if that is unknown.
+	Publication string
 	// Remembered is how far this process had read the same server's WAL before, or 0.
 	Remembered pglogrepl.LSN
 	// Previous is the Session that read up to Remembered, if the server has proven that history.

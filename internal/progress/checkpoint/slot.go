@@ -44,7 +44,7 @@ func (c *config) dropUnusableSlot(ctx context.Context, conn *pgx.Conn) error {
 	if slot == nil || cause == "" {
 		return err
 	}
-	return c.store().DropSlotIfPolled(ctx, conn, pglogrepl.LSN(slot.ConfirmedFlushLSN))
+	return c.store().DropSlotIfPolled(ctx, conn)
 }
 
 // checkSlot starts a recovery if the slot that the stream reads may lack events. The comparison
@@ -69,6 +69,8 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 		return err
 	}
 	err = s.startRecovery(ctx, rows, cause)
+	bounded, cancel = pinnedsql.Bound(ctx) // reading the slot may have taken long
+	defer cancel()
 	if s.setupErr != nil && lacksPrivilege(cause, err) && s.cfg.store().CheckWritable(bounded, s.link.conn) == nil {
 		return fmt.Errorf("cannot recover the events that the replication slot has skipped: %w", s.setupErr)
 	}

@@ -1,0 +1,137 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// A recovery gives up the events that wait in a readable slot: it advances the slot past them, or the next stream filters
+// them out. Polling sends them from the table instead, which loses each one whose row was deleted. The table cannot tell
+// such a row from a rollback, so only the slot can show that there is none.
+
+// checkDeleted returns an error of class Human if the slot holds an unsent event whose row is gone.
+//
+// If the server rejects the check, as for a slot that it cannot decode, the recovery is the only way to deliver
+// anything. It then starts with a warning.
+func (c *config) checkDeleted(ctx context.Context, publication string, rows []progress.Row, cause progress.RecoveryCause) error {
+	if publication == "" || !anyCheckpoint(rows) {
+		return nil
+	}
+	err := pgsession.WithConn(ctx, c.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		waiting, err := c.readWaiting(ctx, conn, publication, rows)
+		for i := 0; err == nil && i < len(rows); i++ {
+			err = c.requireRows(ctx, conn, &rows[i], waiting[rows[i].OID], cause)
+		}
+		if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
+			c.Log.Warn().Err(err).Msg("cannot check the replication slot for events whose rows were deleted; slot recovery does not send such events")
+			return nil
+		}
+		return err
+	})
+	if _, disconnected := errors.AsType[*pgconn.PgError](err); disconnected { // wrapped, it would make Session.tolerate stream on
+		return pinnedsql.Changed(errors.New("check the replication slot for events whose rows were deleted: " + err.Error()))
+	}
+	return err
+}
+
+// readWaiting returns, by table, the positions of the slot's unsent events.
+func (c *config) readWaiting(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row) (map[uint32]cursor.Ranges, error) {
+	h := &waitingRows{filter: filter{column: c.Position}, positions: make(map[uint32]cursor.Ranges)}
+	h.filter.load(rows, "")
+	var end pglogrepl.LSN
+	err := pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		var snapshot string
+		if err := conn.QueryRow(ctx, `SELECT pg_catalog.pg_current_snapshot()::text`).Scan(&snapshot); err != nil {
+			return fmt.Errorf("query the current snapshot: %w", err)
+		}
+		end, err = dbstate.WALEnd(ctx, conn)
+		return errors.Join(err, h.visible.Parse([]byte(snapshot)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	if stored := storedUntil(rows); stored <= end { // otherwise it is a position of another server
+		h.sentUntil = stored
+	}
+	var decoder replication.Decoder
+	return h.positions, slotguard.Peek(ctx, conn, c.Name, publication, end, func(message []byte) error { return decoder.Decode(message, h) })
+}
+
+// requireRows returns an error of class Human unless the table has a row at each position.
+func (c *config) requireRows(ctx context.Context, conn *pgx.Conn, row *progress.Row, positions cursor.Ranges, cause progress.RecoveryCause) error {
+	if len(positions) == 0 {
+		return nil
+	}
+	// Polling could not read a locked table either, but the other tables must not wait for it.
+	err := pinnedsql.OnTable(pinnedsql.WithLongTimeout(ctx), conn, func(ctx context.Context) error {
+		if err := c.store().CheckRecoverable(ctx, conn, row, cause); err != nil { // its reason is the more specific one
+			return err
+		}
+		t, err := cursor.Describe(ctx, conn, c.Position, row.OID)
+		if err != nil {
+			return err
+		}
+		unused, err := t.Unused(ctx, conn, cursor.Range{Lo: positions[0].Lo, Hi: positions.Max()})
+		if deleted := unused.Intersect(positions).Count(); deleted > 0 {
+			reason := fmt.Sprintf("the slot holds %d unsent events whose rows were deleted from %s", deleted, t.Name)
+			return c.store().Unrecoverable(row, cause, progress.Obstacle{Reason: reason})
+		}
+		return err
+	})
+	if pgsession.IsLockTimeout(err) {
+		c.Log.Warn().Err(err).Uint32("table_oid", row.OID).
+			Msg("cannot check a locked table for deleted rows; slot recovery does not send their events")
+		return nil
+	}
+	return err
+}
+
+// waitingRows is the replication.Handler that collects the positions of unsent events. A Decoder calls no other methods.
+type waitingRows struct {
+	replication.Handler
+	filter filter
+	// sentUntil excludes what a slot replays after a server crash. The pruner may have deleted those rows.
+	sentUntil pglogrepl.LSN
+	// visible excludes a commit that still waits for a standby. Its rows would look deleted.
+	visible   visibility.Snapshot
+	counts    bool // the current transaction is not excluded
+	positions map[uint32]cursor.Ranges
+}
+
+func (w *waitingRows) Begin(b replication.Begin) error {
+	w.counts = b.CommitLSN >= w.sentUntil && w.visible.Ended(b.XID)
+	return nil
+}
+
+func (w *waitingRows) Relation(rel *schema.Relation) (bool, error) {
+	return w.filter.rows[rel.OID] != nil, nil
+}
+
+func (w *waitingRows) Insert(rel *schema.Relation, values []schema.Datum) error {
+	position, numbered := w.filter.position(rel, values)
+	if w.counts && numbered && position > 0 && !w.filter.rows[rel.OID].Covers(position) {
+		positions := w.positions[rel.OID]
+		positions.Add(cursor.Range{Lo: position, Hi: position})
+		w.positions[rel.OID] = positions
+	}
+	return nil
+}
+
+func (*waitingRows) Update(*schema.Relation, []schema.Datum, bool, []schema.Datum) error { return nil }
+func (*waitingRows) Other(*schema.Relation, replication.Op) error                        { return nil }
+func (*waitingRows) Commit(replication.Commit) error                                     { return nil }

@@ -1,0 +1,230 @@
+package recovery_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+)
+
+// These tests leave events waiting that exist only in the slot: deleted rows and logical messages.
+
+const (
+	withMessages    = "message.prefix.include.list=outbox"
+	recreateSlotSQL = `SELECT pg_drop_replication_slot('outbox_relay'); SELECT pg_create_logical_replication_slot('outbox_relay', 'pgoutput')`
+	slotPositionSQL = `SELECT confirmed_flush_lsn::text FROM pg_replication_slots WHERE slot_name = 'outbox_relay'`
+)
+
+// withTableAndMessages returns a rig without slot recovery that relays rows and logical messages. It starts nothing.
+func withTableAndMessages(t *testing.T) *rig {
+	t.Helper()
+	config := deployment.Config{FakeKafka: true, IgnoreValues: true, Options: []string{withMessages}}
+	r := &rig{Deployment: deployment.New(t, config), t: t}
+	r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
+	return r
+}
+
+func (r *rig) writeRow(key string, version int) (id string) {
+	r.t.Helper()
+	return deployment.Query[string](r.Deployment, `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), $1, $2, 'Changed', jsonb_build_object('version', $3::int)) RETURNING id::text`, r.AggregateType("public"), key, version)
+}
+
+func (r *rig) writeDeletedRow(key string, version int) {
+	r.t.Helper()
+	r.Exec(`DELETE FROM outbox WHERE id = $1::text::uuid`, r.writeRow(key, version))
+}
+
+func (r *rig) writeMessage(key string, version int) {
+	r.t.Helper()
+	r.Exec(`WITH logged AS (INSERT INTO audit.ledger VALUES (gen_random_uuid(), $1, $2, jsonb_build_object('version', $3::int)) RETURNING *)
+		SELECT pg_logical_emit_message(true, 'outbox',
+			jsonb_build_object('id', event, 'aggregatetype', kind, 'aggregateid', key, 'type', 'Changed', 'payload', body)::text) FROM logged`,
+		r.AggregateType("public"), key, version)
+}
+
+// writeOlderRows writes the events that writeOnlyToSlot follows.
+func (r *rig) writeOlderRows() {
+	r.t.Helper()
+	r.writeRow("deleted", 1)
+	r.writeRow("message", 1)
+}
+
+// writeOnlyToSlot ends two keys on events that no table has.
+func (r *rig) writeOnlyToSlot() {
+	r.t.Helper()
+	r.writeDeletedRow("deleted", 2)
+	r.writeMessage("message", 2)
+}
+
+// printedOptionsOfExit returns the options that a pattern finds in the error with which the relay has exited.
+func (r *rig) printedOptionsOfExit(pattern *regexp.Regexp) []string {
+	r.t.Helper()
+	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
+	match := pattern.FindStringSubmatch(message)
+	if match == nil {
+		r.t.Fatalf("no options in %s", message)
+	}
+	return strings.Fields(match[1])
+}
+
+func TestAdviceForMovedSlotSendsItsWaitingEvents(t *testing.T) {
+	t.Parallel()
+	for name, move := range map[string]string{"advanced": advanceSlotSQL, "read": readSlotSQL, "recreated": recreateSlotSQL} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := withTableAndMessages(t)
+			r.SetUp("-slot.create")
+			r.relay = r.Relay("-slot.create").Streaming(t)
+			r.stopRelay()
+			r.writeOlderRows()
+			r.Exec(move)
+			r.writeOnlyToSlot()
+			r.relay = r.Relay()
+			r.relay.MustEnd(t, exitOperator, replacedMessage, "Debezium")
+
+			r.relay = r.Relay(r.printedOptionsOfExit(printedOptions)...).Streaming(t)
+			r.stopRelay()
+			r.relay = r.Relay().Streaming(t)
+			r.requireNewestLast()
+		})
+	}
+}
+
+// startHeldSnapshot starts a relay whose snapshot waits at its first row until release is called.
+func (r *rig) startHeldSnapshot(options ...string) (release func()) {
+	r.t.Helper()
+	gate := r.Connect()
+	_, err := gate.Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
+	r.must(err)
+	r.relay = r.Relay(append(options, "-snapshot.where", "pg_advisory_xact_lock_shared(7) IS NOT NULL")...)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 7 AND NOT granted)`)
+	return func() { r.must(gate.Close(r.Context())) }
+}
+
+// The slot is accepted before its skipped rows are sent, so only the record of the snapshot remembers them.
+func TestInterruptedSnapshotKeepsMovedSlot(t *testing.T) {
+	t.Parallel()
+	r := withTableAndMessages(t)
+	r.SetUp("-slot.create")
+	r.relay = r.Relay("-slot.create").Streaming(t)
+	r.stopRelay()
+	r.writeOlderRows()
+	r.Exec(advanceSlotSQL)
+	r.writeOnlyToSlot()
+	release := r.startHeldSnapshot("-snapshot.mode", "when_needed")
+	r.relay.Kill(t)
+	release()
+
+	r.Relay().MustEnd(t, exitConfig, "was not finished")
+	r.relay = r.Relay("-snapshot.mode", "when_needed").Streaming(t)
+	r.requireNewestLast()
+}
+
+func TestLostMarkerDoesNotCostReadableSlot(t *testing.T) {
+	t.Parallel()
+	r := withTableAndMessages(t)
+	r.CreateSlot()
+	r.Exec(`SELECT pg_copy_logical_replication_slot('outbox_relay', 'outbox_relay_snapshot')`)
+	r.writeOlderRows()
+	r.InvalidateSlot()
+	r.Await(`SELECT bool_and(wal_status = 'lost') FROM pg_replication_slots`)
+	r.Exec(recreateSlotSQL)
+	r.writeOnlyToSlot()
+
+	r.relay = r.Relay("-snapshot.mode", "when_needed").Streaming(t)
+	r.requireNewestLast()
+	r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
+}
+
+func TestMarkerKeepsEventsOfSlotThatIsLostDuringSnapshot(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]string{"dropped": `SELECT pg_drop_replication_slot('outbox_relay')`, "recreated": recreateSlotSQL} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := withTableAndMessages(t)
+			r.writeOlderRows()
+			release := r.startHeldSnapshot("-snapshot.mode", "when_needed")
+			r.writeOnlyToSlot()
+			r.Exec(fault)
+			release()
+
+			r.relay.Streaming(t)
+			r.requireNewestLast()
+			r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
+		})
+	}
+}
+
+const deletedMessage = "1 unsent events whose rows were deleted"
+
+// stopBeforeRecovery makes the next start want a recovery, while the slot holds a deleted row. It requires that start to refuse.
+func stopBeforeRecovery(t *testing.T, fault func(*rig)) *rig {
+	t.Helper()
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	r.relay = r.Relay().Streaming(t)
+	r.awaitCheckpoint()
+	r.Exec(r.InsertSQL())
+	r.awaitCheckpoint()
+	r.Await(`SELECT state ->> 'publications' IS NOT NULL FROM outbox_relay`)
+	r.stopRelay()
+	fault(r)
+	r.writeDeletedRow("deleted", 2)
+	r.Exec(r.InsertSQL())
+
+	before := deployment.Query[string](r.Deployment, slotPositionSQL)
+	r.Relay("-check").MustEnd(t, exitOperator, deletedMessage)
+	r.relay = r.Relay()
+	r.relay.MustEnd(t, exitOperator, deletedMessage)
+	if after := deployment.Query[string](r.Deployment, slotPositionSQL); after != before {
+		t.Fatalf("the slot was moved from %s to %s", before, after)
+	}
+	return r
+}
+
+func TestRecoveryOfMovedSlotStopsForDeletedRow(t *testing.T) {
+	t.Parallel()
+	r := stopBeforeRecovery(t, func(r *rig) {
+		r.writeRow("deleted", 1)
+		r.Exec(advanceSlotSQL)
+	})
+	r.acceptSlotAsAdvised()
+	r.relay = r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`start once with (-[^,]+),`))...).Streaming(t)
+	r.AwaitDelivery()
+	r.stopRelay()
+	r.restart()
+	r.awaitCheckpoint()
+	r.requireNewestLast()
+}
+
+// This recovery would advance the slot.
+func TestRecoveryOfUnpublishedRowsStopsForDeletedRow(t *testing.T) {
+	t.Parallel()
+	r := stopBeforeRecovery(t, func(r *rig) {
+		r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+		r.writeRow("unpublished", 1)
+		r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
+	})
+	r.acceptSlotAsAdvised()
+	drain := r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`let a relay with (\S+) catch up`))...).Streaming(t)
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", drain.Done())
+	drain.Stop(t)
+	r.resumeAsAdvised()
+	r.requireNewestLast()
+}
+
+// The check for deleted rows reads a copy of the slot.
+func TestRecoveryWithoutFreeSlotWarnsAboutDeletedRows(t *testing.T) {
+	t.Parallel()
+	r := start(t, deployment.Config{FakeKafka: true})
+	r.stopRelay()
+	r.Exec(`SELECT pg_create_physical_replication_slot('other_' || n) FROM generate_series(2, current_setting('max_replication_slots')::int) n`)
+	r.AwaitWrites()
+	r.Exec(advanceSlotSQL)
+	r.restart()
+	warning := r.awaitLog(0, "cannot check the replication slot for events whose rows were deleted")
+	r.awaitLog(warning.N, "slot recovery complete")
+	r.RequireDelivered()
+}
