@@ -26,6 +26,7 @@ const (
 	verification  section = "verify"
 	sustainedRate section = "sustained"
 	databaseCost  section = "database-cost"
+	busyDatabase  section = "busy-database"
 	tenants       section = "tenants"
 	largeOutboxes section = "large-outbox"
 )
@@ -43,6 +44,7 @@ var columns = map[section][]metric{
 	verification:  {verifySpeed, speed, verifyMemory},
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
 	databaseCost:  {serverLoad, statements, walRate, memory},
+	busyDatabase:  {programLoad, backendLoad, walsenderLoad, progressVersions, median, transactionRate},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
 }
@@ -176,7 +178,7 @@ func catalog() []comparison {
 		drained(features, normal, "options, 10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, close: true, who: (*lab).features},
 			faster(nameRecover, nameRelay, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95),
-			faster(nameRecover, nameBaseline, 1)),
+			faster(nameRecover, nameBaseline, 1), relative(nameRecover, nameBaseline, memory, 1)),
 		drained(features, long, "four headers per event",
 			shape{rows: 300_000, perTxn: 10, headers: true, close: true, who: (*lab).withHeaders}, faster(nameHeaders, nameRelay, 0.85)),
 
@@ -190,8 +192,8 @@ func catalog() []comparison {
 		tableRead("distant database, snapshot", "-snapshot.mode", "always"),
 		tableRead("distant database, resend", "-resend", "true", "-resend.confirm"),
 
-		live(long, 50, (*lab).live),
-		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4)),
+		live(long, 50, (*lab).liveQuiet, sameLatencyGoal),
+		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal),
 		live(long, 2000, (*lab).live),
 		live(extra, 5000, (*lab).liveBusy),
 
@@ -200,6 +202,7 @@ func catalog() []comparison {
 			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameRecover, renamed(nameRecover, nameBaseline), serverLoad, 1.15)),
 		steadily(databaseCost, normal, "one idle table", workload{tables: 1, who: (*lab).idlers},
 			append(noCostlierGoals(), atMost(nameEmbedded, memory, 100))...),
+		{section: busyDatabase, size: short, title: "1% events", run: measureBusyDatabase, goals: busyDatabaseGoals},
 		steadily(tenants, long, "300 idle tables", workload{tables: 300, who: (*lab).idleTenants}, idleTenantGoals()...),
 		steadily(tenants, normal, "tenants, 1% active", workload{tables: 1000, active: 10, rate: 100, prunes: true, who: (*lab).busyTenants},
 			busyTenantGoals()...),

@@ -37,6 +37,8 @@ const (
 	nameTuned         = "Debezium, tuned"
 )
 
+const nameBaselineRecover = nameBaseline + " -slot.recover"
+
 // contender is a program to be measured.
 type contender struct {
 	name          string
@@ -108,6 +110,15 @@ func (l *lab) withBaseline(relay contender, args ...string) []contender {
 }
 
 func (l *lab) relays() []contender { return l.withBaseline(l.streaming()) }
+
+// recommended returns the relay with -slot.recover and, with -baseline, the other build with that option in its name.
+func (l *lab) recommended() []contender {
+	list := l.withBaseline(l.recovering(), "-slot.recover")
+	if l.baseline != "" {
+		list[1].name = nameBaselineRecover
+	}
+	return list
+}
 
 func (l *lab) both() contender { return contender{name: nameBoth, start: l.startFloor(floor.Relay)} }
 
@@ -210,8 +221,10 @@ func distantDatabaseGoals(name string) (goals []goal) {
 // live compares both modes with a minimal program.
 func (l *lab) live() []contender { return []contender{l.streaming(), l.polling(), l.both()} }
 
+func (l *lab) liveQuiet() []contender { return append(l.live(), l.recommended()...) }
+
 func (l *lab) liveEverybody() []contender {
-	return slices.Concat(l.relays(), []contender{l.recovering(), l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
+	return slices.Concat(l.relays(), l.recommended(), []contender{l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
 }
 
 // liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.

@@ -33,6 +33,17 @@ func faster(name, than string, limit float64) goal {
 	return g
 }
 
+// exceeds limits by how much a contender's value is higher than another's in the same round.
+func exceeds(name, other string, m metric, limit float64) goal {
+	return goal{what: fmt.Sprintf("%s: %s − %s", formats[m].heading, name, other), limit: limit, got: func(b *board) spread {
+		differences := b.values(name, m)
+		for round, value := range b.values(other, m) {
+			differences[round] -= value
+		}
+		return sum(differences)
+	}}
+}
+
 func atMost(name string, m metric, limit float64) goal {
 	return goal{what: formats[m].heading + ": " + name, limit: limit, got: func(b *board) spread {
 		if formats[m].peak {
@@ -59,6 +70,8 @@ var (
 	verifyGoal = goal{what: "Rows/s: verified ÷ sent", atLeast: true, limit: 1, ratio: true, got: func(b *board) spread {
 		return sum(ratios(b.values(nameRelay, verifySpeed), b.values(nameRelay, speed)))
 	}}
+	sameLatencyGoal = relative(nameRecover, nameBaselineRecover, median, 1)
+
 	liveGoals = []goal{
 		relative(nameRelay, nameBoth, median, 1.2),
 		relative(nameRelay, nameBoth, tail, 2),

@@ -43,6 +43,12 @@ func (l *lab) warmUpLive(ctx context.Context) error {
 	return err
 }
 
+// The workloads beside other tables have few events, and longer runs.
+const (
+	sparseRate     = 20 // events per second
+	longRunTimeout = 3 * time.Minute
+)
+
 // withTraffic calls do with a new database, topic and consumer.
 func (l *lab) withTraffic(ctx context.Context, c contender, rate int, do func(*liveRun) (result, error)) (r result, err error) {
 	db, err := l.newDatabase(ctx, "live", c.needs)
@@ -51,7 +57,8 @@ func (l *lab) withTraffic(ctx context.Context, c contender, rate int, do func(*l
 		return nil, err
 	}
 	return l.withJob(ctx, db, shape{}, c, func(j job) (result, error) {
-		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], rowsIn(l.period+jvmWarmUp+30*time.Second, rate))
+		capacity := max(rowsIn(l.period+jvmWarmUp+30*time.Second, rate), rowsIn(longRunTimeout, sparseRate))
+		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], capacity)
 		if err != nil {
 			return nil, err
 		}

@@ -78,6 +78,19 @@ func TestGoals(t *testing.T) {
 	}
 }
 
+func TestDifferenceGoal(t *testing.T) {
+	t.Parallel()
+	b := &board{Title: "x", Names: []string{nameRelay, nameBaseline}, Runs: map[string][]result{
+		nameRelay:    {{median: 1.5}, {median: 4}, {median: 3}},
+		nameBaseline: {{median: 2}, {median: 2}, {median: 2}},
+	}}
+	b.goals = []goal{exceeds(nameRelay, nameBaseline, median, 1.5), exceeds(nameRelay, nameTuned, median, 1.5)}
+	want := [][]string{{"x", "Median, ms: outbox-relay − baseline", "≤ 1.50", "1.00 (-0.500–2.00)", "yes"}}
+	if diff := cmp.Diff(want, goalLines(b)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestFailedRunKeepsTheOthers(t *testing.T) {
 	t.Parallel()
 	l := &lab{options: options{referenceRounds: 1}, log: io.Discard}
@@ -191,7 +204,7 @@ func TestEverySection(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	o, err := parse([]string{
 		"-full", "-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
-		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|ten times the rows",
+		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|1% events|ten times the rows",
 	}, &stderr)
 	if err != nil {
 		t.Fatal(err)

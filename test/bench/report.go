@@ -127,7 +127,8 @@ func significant(v float64) string {
 	if v >= 100 {
 		return thousands(v)
 	}
-	return strconv.FormatFloat(v, 'f', min(3, 2-int(math.Floor(math.Log10(max(v, 0.001))))), 64)
+	digits := 2 - int(math.Floor(math.Log10(max(math.Abs(v), 0.001))))
+	return strconv.FormatFloat(v, 'f', min(3, max(0, digits)), 64)
 }
 
 // rounded prints a large number with three significant digits: 54,300.

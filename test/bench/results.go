@@ -32,6 +32,12 @@ const (
 	ready      metric = "ready_s"
 	prunerPass metric = "pruner_pass_cpu_s"
 
+	programLoad      metric = "cpu_ms_per_s"
+	backendLoad      metric = "backend_cpu_ms_per_s"
+	walsenderLoad    metric = "walsender_cpu_ms_per_s"
+	progressVersions metric = "progress_row_versions_per_s"
+	transactionRate  metric = "transactions_per_s"
+
 	resumed      metric = "first_event_s"
 	streamsAgain metric = "streaming_again_s"
 
@@ -78,6 +84,12 @@ var formats = map[metric]format{
 	buffers:      {heading: "Buffers read", print: thousands},
 	kafkaBytes:   {heading: "Read from Kafka, MB", print: significant},
 	pause:        {heading: "Longest wait, ms", print: significant},
+
+	programLoad:      {heading: "CPU, ms/s", print: significant},
+	backendLoad:      {heading: "SQL backends, ms/s", print: significant},
+	walsenderLoad:    {heading: "Walsender, ms/s", print: significant},
+	progressVersions: {heading: "Row versions/s", print: significant},
+	transactionRate:  {heading: "Commits/s", print: rounded},
 }
 
 // result is what one run of a contender has shown.
@@ -85,7 +97,7 @@ type result map[metric]float64
 
 // String is the progress line of a run.
 func (r result) String() string {
-	for _, m := range []metric{resumed, verifySpeed, serverLoad, median, speed, buffers} {
+	for _, m := range []metric{resumed, verifySpeed, serverLoad, programLoad, median, speed, buffers} {
 		if value, ok := r[m]; ok {
 			return formats[m].print(value) + " (" + formats[m].heading + ")"
 		}

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/child"
 )
@@ -49,4 +52,38 @@ func exitedChildrenCPU(pid int) (cpu time.Duration) {
 		cpu += time.Duration(ticks) * 10 * time.Millisecond
 	}
 	return cpu
+}
+
+// backendType is a value of pg_stat_activity.backend_type.
+type backendType string
+
+const (
+	clientBackend backendType = "client backend"
+	walsender     backendType = "walsender"
+)
+
+// cpuByProcess is the CPU time of running processes, by pid.
+type cpuByProcess map[int]time.Duration
+
+// since returns the CPU time used after an earlier sample. It omits processes that have exited in between.
+func (c cpuByProcess) since(earlier cpuByProcess) (cpu time.Duration) {
+	for pid, total := range c {
+		cpu += max(0, total-earlier[pid])
+	}
+	return cpu
+}
+
+// contenderCPU samples the server processes of the measured program. The benchmark's own sessions have no application_name.
+func (db *database) contenderCPU(ctx context.Context, kind backendType) (cpuByProcess, error) {
+	rows, err := db.conn.Query(ctx, `SELECT pid FROM pg_stat_activity
+		WHERE datname = current_database() AND backend_type = $1 AND application_name <> ''`, string(kind))
+	if err != nil {
+		return nil, fmt.Errorf("list each %s: %w", kind, err)
+	}
+	pids, err := pgx.CollectRows(rows, pgx.RowTo[int])
+	cpu := cpuByProcess{}
+	for _, pid := range pids {
+		cpu[pid] = runTime(pid)
+	}
+	return cpu, err
 }

@@ -137,26 +137,31 @@ func (t *traffic) delays(from int) (median, tail float64) {
 // write commits rows one by one at a rate per second, as many as there is room for at most, until ctx ends, which is no
 // error. Rows that are late are written as soon as possible.
 func (t *traffic) write(ctx context.Context, rate, rows int) error {
-	const perConnection = 500 // rows per second, which one connection manages also on a busy machine
-	connections := 1 + (rate-1)/perConnection
-	from, began := t.written, time.Now()
+	from := t.written
 	t.written = min(from+rows, len(t.rows))
+	return atRate(ctx, t.dsn, rate, t.written-from, func(ctx context.Context, conn *pgx.Conn, n int) error { return t.commit(ctx, conn, from+n) })
+}
+
+// atRate runs transactions 0 to count-1 at a rate per second, on as many connections as that needs. It returns nil when ctx ends.
+func atRate(ctx context.Context, dsn string, rate, count int, commit func(ctx context.Context, conn *pgx.Conn, n int) error) error {
+	const perConnection = 500 // rows per second, which one connection manages also on a busy machine
+	connections, began := 1+(rate-1)/perConnection, time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range connections {
 		group.Go(func() error {
-			conn, err := pgx.Connect(context.WithoutCancel(ctx), t.dsn)
+			conn, err := pgx.Connect(context.WithoutCancel(ctx), dsn)
 			if err != nil {
 				return err
 			}
 			defer conn.Close(context.WithoutCancel(ctx))
-			for n := from + i; n < t.written; n += connections {
-				due := began.Add(time.Duration(n-from) * time.Second / time.Duration(rate))
+			for n := i; n < count; n += connections {
+				due := began.Add(time.Duration(n) * time.Second / time.Duration(rate))
 				select {
 				case <-time.After(time.Until(due)):
 				case <-ctx.Done():
 					return nil
 				}
-				if err := t.commit(context.WithoutCancel(ctx), conn, n); err != nil {
+				if err := commit(context.WithoutCancel(ctx), conn, n); err != nil {
 					return err
 				}
 			}
