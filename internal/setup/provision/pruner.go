@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 )
 
@@ -114,7 +115,10 @@ func (p *planner) noteUnprovableDelivery() {
 	if p.publication == nil || !p.publication.AllTables || p.server.Major() < firstWithExcept {
 		return
 	}
-	_, advice := p.whyNoRecovery()
+	advice := repair.RunSetup() + " again"
+	if slices.ContainsFunc(p.wanted, func(t *table) bool { return !t.Position.Meets(dbstate.ForSetup) }) {
+		_, advice = p.whyNoRecovery()
+	}
 	if p.NoRecovery {
 		advice = fmt.Sprintf("remove whichever of %s, %s and %s you have set, move any logical messages to a relay with another slot, and then %s",
 			repair.Setting("slot.recover", "false"), repair.Setting("snapshot.mode", "when_needed"), repair.Option("slot.drop.on.stop"), advice)
