@@ -45,6 +45,15 @@ func (l *lab) findFacts(ctx context.Context) (facts, error) {
 	}, nil
 }
 
+// versionFlags are the build flags that stamp the relay with the checkout's tag or commit. Outside a git checkout, there are none.
+func versionFlags(ctx context.Context) []string {
+	version, err := exec.CommandContext(ctx, "git", "describe", "--tags", "--always", "--dirty").Output()
+	if err != nil {
+		return nil
+	}
+	return []string{"-ldflags=-X main.version=" + strings.TrimPrefix(strings.TrimSpace(string(version)), "v")}
+}
+
 // found is what the group of a pattern matches in a file of /proc; empty elsewhere than on Linux.
 func found(path, pattern string) string {
 	text, _ := os.ReadFile(path)

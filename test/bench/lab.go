@@ -58,7 +58,7 @@ func newLab(ctx context.Context, o options, log io.Writer) (*lab, error) {
 	}
 	l.say("building programs and starting servers")
 	if l.relay == "" {
-		if l.relay, err = procs.Build(ctx, procs.RelayPackage, l.dir); err != nil {
+		if l.relay, err = procs.Build(ctx, procs.RelayPackage, l.dir, versionFlags(ctx)...); err != nil {
 			return l, err
 		}
 	}
