@@ -27,6 +27,7 @@ const (
 	sustainedRate section = "sustained"
 	databaseCost  section = "database-cost"
 	busyDatabase  section = "busy-database"
+	bulkJob       section = "bulk-job"
 	tenants       section = "tenants"
 	largeOutboxes section = "large-outbox"
 )
@@ -45,6 +46,7 @@ var columns = map[section][]metric{
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
 	databaseCost:  {serverLoad, statements, walRate, memory},
 	busyDatabase:  {programLoad, backendLoad, walsenderLoad, progressVersions, median, transactionRate},
+	bulkJob:       {highestLatency, spilled},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
 }
@@ -213,5 +215,7 @@ func catalog() []comparison {
 
 		largeComparison("large outbox", largestOutbox/10),
 		largeComparison("large outbox, ten times the rows", largestOutbox),
+
+		{section: bulkJob, size: normal, title: "bulk job", run: measureBulkJob},
 	}
 }

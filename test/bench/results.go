@@ -38,6 +38,9 @@ const (
 	progressVersions metric = "progress_row_versions_per_s"
 	transactionRate  metric = "transactions_per_s"
 
+	highestLatency metric = "highest_latency_s"
+	spilled        metric = "spilled_mb"
+
 	resumed      metric = "first_event_s"
 	streamsAgain metric = "streaming_again_s"
 
@@ -86,10 +89,12 @@ var formats = map[metric]format{
 	pause:        {heading: "Longest wait, ms", print: significant},
 
 	programLoad:      {heading: "CPU, ms/s", print: significant},
-	backendLoad:      {heading: "SQL backends, ms/s", print: significant},
-	walsenderLoad:    {heading: "Walsender, ms/s", print: significant},
+	backendLoad:      {heading: "SQL CPU, ms/s", print: significant},
+	walsenderLoad:    {heading: "Walsender CPU, ms/s", print: significant},
 	progressVersions: {heading: "Row versions/s", print: significant},
 	transactionRate:  {heading: "Commits/s", print: rounded},
+	highestLatency:   {heading: "Highest latency, s", print: significant},
+	spilled:          {heading: "Spilled, MB", print: thousands},
 }
 
 // result is what one run of a contender has shown.
@@ -97,7 +102,7 @@ type result map[metric]float64
 
 // String is the progress line of a run.
 func (r result) String() string {
-	for _, m := range []metric{resumed, verifySpeed, serverLoad, programLoad, median, speed, buffers} {
+	for _, m := range []metric{resumed, verifySpeed, serverLoad, programLoad, highestLatency, median, speed, buffers} {
 		if value, ok := r[m]; ok {
 			return formats[m].print(value) + " (" + formats[m].heading + ")"
 		}

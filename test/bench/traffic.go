@@ -134,6 +134,14 @@ func (t *traffic) delays(from int) (median, tail float64) {
 	return rank(0.50), rank(0.99)
 }
 
+// highestLatency is the longest time from commit to consumed, from row number from on.
+func (t *traffic) highestLatency(from int) (highest time.Duration) {
+	for i := from; i < t.written; i++ {
+		highest = max(highest, time.Duration(t.rows[i].arrived.Load()-t.rows[i].sent.Load()))
+	}
+	return highest
+}
+
 // write commits rows one by one at a rate per second, as many as there is room for at most, until ctx ends, which is no
 // error. Rows that are late are written as soon as possible.
 func (t *traffic) write(ctx context.Context, rate, rows int) error {
