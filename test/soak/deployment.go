@@ -56,6 +56,7 @@ func (p *plan) drawDeployment(r *rand.Rand, kinds []*kind) {
 	if p.has(func(k *kind) bool { return k.tenants }) {
 		d.tenants, d.recover = max(d.tenants, 1), true
 	}
+	d.recover = d.recover || (p.idle && !p.polling)
 	if d.recover = d.recover || p.needsCheckpoint() || p.has(func(k *kind) bool { return k.losesSlot }); d.recover {
 		p.options = append(p.options, "-slot.recover")
 	}

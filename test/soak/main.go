@@ -14,6 +14,8 @@
 // option, or dead letters and redrives, mostly beside a second relay that the pruner does not list. In the last, each committed event
 // must be in each relay's topic or still in the table at every check, and after a last redrive each key must end on its newest event.
 //
+// In about one round in 20, the writers and the pruner stop, the server is idle for 75 seconds, the faults happen, and the writers resume.
+//
 // A round that fails is repeated by -rounds 1 -seed with the seed that was printed for it: the load's shape, the faults
 // and their times are the same then. It exits with 1 if anything was not as it must be.
 package main
@@ -36,6 +38,7 @@ import (
 // ciSeeds are a short run with a wide range of faults. TestCISeeds says which they must draw.
 var ciSeeds = []uint64{
 	193, 421, 777, 2335, 2433, 6106, 8687, 10690, 11058, 11529, 13301, 15646, 24301, 27823, 30801, 36107, 37186, 68281, 99278, 122255, 135855,
+	747, 1941, 1962, // with an idle time
 }
 
 func main() {
@@ -59,6 +62,7 @@ func main() {
 		return nil
 	})
 	ci := flag.Bool("ci", false, "run the fixed seeds, the odd ones with transactions")
+	idle := flag.Bool("idle", false, "skip the seeds that draw no long idle time before their faults")
 	flag.BoolVar(&c.logs, "logs", false, "also keep the logs of rounds that pass")
 	flag.BoolVar(&c.race, "race", false, "build the relay with the race detector; its memory is not judged then")
 	flag.StringVar(&c.only, "only", "", "regular expression for the `kinds` of faults; changes what a seed means")
@@ -72,6 +76,16 @@ func main() {
 		for i := range max(*rounds, 1) {
 			c.seeds = append(c.seeds, seed+i)
 		}
+		if *idle {
+			c.seeds = idleSeeds(seed, max(*rounds, 1))
+		}
+	}
+	if *idle {
+		c.seeds = slices.DeleteFunc(slices.Clone(c.seeds), func(seed uint64) bool { return !drawsIdle(seed) })
+	}
+	if len(c.seeds) == 0 {
+		fmt.Fprintln(os.Stderr, "soak: -idle: none of the seeds draws an idle time")
+		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	ok, err := c.run(ctx)

@@ -26,6 +26,7 @@ type plan struct {
 	length  time.Duration
 	faults  []fault
 	patient bool // one fault lasts so long that readiness must follow
+	idle    bool // the faults follow a long time without writes
 
 	deployment    *deployment // nil in a round without actions
 	transactional bool        // the relays run with -transactional.id
@@ -58,6 +59,10 @@ func draw(seed uint64, kinds []*kind, mode string) plan {
 	p.drawLoad(r)
 	p.drawOptions(r)
 	kinds = p.drawSource(r, kinds, mode)
+	if idle := where(kinds, (*kind).followsIdleTime); len(idle) > 0 && drawsIdle(seed) {
+		p.drawIdle(r, idle)
+		return p
+	}
 	scenarios := where(kinds, func(k *kind) bool { return k.scenario })
 	if kinds = where(kinds, func(k *kind) bool { return !k.scenario }); len(scenarios) > 0 && (len(kinds) == 0 || drawsScenario(seed)) {
 		p.drawScenario(r, scenarios, where(kinds, func(k *kind) bool { return !k.busy }))
@@ -235,6 +240,9 @@ func (p *plan) String() string {
 	}
 	if p.deployment != nil {
 		extra += ", " + p.deployment.String()
+	}
+	if p.idle {
+		extra += fmt.Sprintf(", idle for %v before the faults", idleTime)
 	}
 	if p.async {
 		extra += ", asynchronous commits"

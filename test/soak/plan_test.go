@@ -27,7 +27,7 @@ func TestPlans(t *testing.T) {
 				}
 				uses[what] = true
 			}
-			if d := p.deployment; f.kind.action && (d == nil || !f.kind.fitsLayout(d.layout) || f.kind.losesSlot && !d.recover) || d != nil && f.kind.alone {
+			if d := p.deployment; f.kind.action && (d == nil || !f.kind.fitsLayout(d.layout) || f.kind.losesSlot && !d.recover) || (d != nil && f.kind.alone && !p.idle) {
 				t.Errorf("seed %d: %s does not fit the deployment: %s", seed, f, &p)
 			}
 			if f.at >= p.length || f.lasts <= 0 {
@@ -82,6 +82,49 @@ func TestCISeeds(t *testing.T) {
 		if !slices.Contains(transactional, name) {
 			t.Errorf("no odd seed draws %s", name)
 		}
+	}
+}
+
+func TestIdleRounds(t *testing.T) {
+	t.Parallel()
+	const rounds = 4000
+	kinds, idle := allKinds(), 0
+	drawn := map[string]bool{}
+	for seed := range uint64(rounds) {
+		p := draw(seed, kinds, "")
+		if !p.idle {
+			continue
+		}
+		idle++
+		if p.deployment == nil || (!p.polling && !p.deployment.recover) {
+			t.Errorf("seed %d has no progress table: %s", seed, &p)
+		}
+		for _, f := range p.faults {
+			drawn[f.kind.name] = true
+		}
+	}
+	if idle < rounds/25 || idle > rounds/16 {
+		t.Errorf("%d of %d rounds are idle, want about one in 20", idle, rounds)
+	}
+	for _, name := range idleFaults {
+		if !drawn[name] {
+			t.Errorf("%s never follows an idle time", name)
+		}
+	}
+}
+
+func TestCISeedsWithIdleTime(t *testing.T) {
+	t.Parallel()
+	var drawn []string
+	for _, seed := range ciSeeds {
+		if p := draw(seed, allKinds(), ""); p.idle && !p.polling {
+			for _, f := range p.faults {
+				drawn = append(drawn, f.kind.name)
+			}
+		}
+	}
+	if want := []string{"switchover", "relay-kill", "slot-recreated"}; !slices.Equal(drawn, want) {
+		t.Errorf("the idle rounds draw %q, want %q", drawn, want)
 	}
 }
 

@@ -70,7 +70,13 @@ func (r *round) run(ctx context.Context) {
 		r.fail("prepare: %v", err)
 		return
 	}
-	if err := r.suffer(ctx); err != nil {
+	var err error
+	if r.plan.idle {
+		err = r.sufferAfterIdleTime(ctx)
+	} else {
+		err = r.suffer(ctx, r.plan.faults)
+	}
+	if err != nil {
 		r.fail("%v", err)
 	}
 	r.stand.heal()
@@ -200,7 +206,7 @@ func (r *round) load() load.Config {
 const longestWait = 10 * time.Second
 
 // suffer writes the load and lets the faults happen, all of which are over when it returns.
-func (r *round) suffer(ctx context.Context) error {
+func (r *round) suffer(ctx context.Context, planned []fault) error {
 	work := load.New(r.load())
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
@@ -227,7 +233,7 @@ func (r *round) suffer(ctx context.Context) error {
 	if err == nil {
 		r.awaitPruning(ctx)
 		defer r.watchSession(ctx)()
-		for _, f := range r.plan.faults {
+		for _, f := range planned {
 			faults.Go(func() { r.happen(ctx, f) })
 		}
 		pause(ctx, r.plan.length)
