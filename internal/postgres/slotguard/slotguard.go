@@ -6,6 +6,7 @@
 package slotguard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -33,7 +34,8 @@ func Unreadable() Ground { return Ground{condition: dbstate.SlotLostSQL} }
 func UnreadableOrCoveredBy(other string) Ground {
 	return Ground{other: other, condition: dbstate.SlotLostSQL + ` OR s.confirmed_flush_lsn >= (
 		SELECT s.confirmed_flush_lsn FROM pg_catalog.pg_replication_slots s
-		WHERE s.slot_name = names.other AND s.database = current_database() AND s.plugin = 'pgoutput' AND NOT ` + dbstate.SlotLostSQL + `)`}
+		WHERE s.slot_name = names.other AND names.other <> names.slot
+			AND s.database = current_database() AND s.plugin = 'pgoutput' AND NOT ` + dbstate.SlotLostSQL + `)`}
 }
 
 // LossAccepted always holds. It is for slot.drop.on.stop, whose documented effect is that waiting events are lost.
@@ -49,7 +51,7 @@ func (g Ground) And(condition string) Ground {
 func Drop(ctx context.Context, conn *pgx.Conn, slot string, ground Ground) error {
 	err := pgsession.Exec(ctx, conn, `SELECT pg_catalog.pg_drop_replication_slot(s.slot_name)
 		FROM pg_catalog.pg_replication_slots s, (SELECT $1::text, $2::text) names (slot, other)
-		WHERE s.slot_name = names.slot AND s.database = current_database() AND (`+ground.condition+`)`, slot, ground.other)
+		WHERE s.slot_name = names.slot AND s.database = current_database() AND (`+cmp.Or(ground.condition, "false")+`)`, slot, ground.other)
 	if err != nil {
 		return fmt.Errorf("drop replication slot %q: %w", slot, err)
 	}
