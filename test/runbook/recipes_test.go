@@ -217,10 +217,6 @@ func (o *production) renameRelay() {
 }
 
 func (o *production) removeRelay() {
-	const remains = `SELECT concat_ws(' ', (SELECT 'slot' FROM pg_replication_slots), (SELECT 'publication' FROM pg_publication),
-		(SELECT 'role' FROM pg_roles WHERE rolname = 'outbox_relay'),
-		(SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE tablename ~ '^outbox_(relay|pruner)'),
-		obj_description('outbox'::regclass, 'pg_class'))`
 	const ownComment = "Our events."
 	const rows = `SELECT count(*) FROM outbox`
 	o.requireOutput("OK: all")
@@ -229,21 +225,21 @@ func (o *production) removeRelay() {
 	o.relay.Stop(o.t)
 	o.standby.AwaitReady(o.t)
 	o.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE active) AND (SELECT bool_and(mode = 'replication') FROM outbox_relay)`)
-	before, rowsBefore := deployment.Query[string](o.Deployment, remains), deployment.Query[int](o.Deployment, rows)
+	before, rowsBefore := deployment.Query[string](o.Deployment, remainsSQL), deployment.Query[int](o.Deployment, rows)
 	output, code := o.Shell(o.pending[0].text)
-	if after := deployment.Query[string](o.Deployment, remains); code == 0 || after != before {
+	if after := deployment.Query[string](o.Deployment, remainsSQL); code == 0 || after != before {
 		o.t.Fatalf("with a forgotten standby: exit code %d, and %q became %q\n%s", code, before, after, output)
 	}
 
 	o.standby.Stop(o.t)
-	o.Await(`SELECT NOT active FROM pg_replication_slots`)
-	// The script can be repeated after a failure that follows the drop of the slot.
+	o.Await(noRelaySessionsSQL)
+	// The script can be repeated after a failure.
 	o.Exec(`CREATE VIEW obstacle AS TABLE outbox_relay`)
 	output, _ = o.Shell(o.pending[0].text)
 	requireWords(o.t, output, "view obstacle depends")
 	o.Exec(`DROP VIEW obstacle`)
 	o.next()
-	if left, kept := deployment.Query[string](o.Deployment, remains), deployment.Query[int](o.Deployment, rows); left != ownComment || kept != rowsBefore {
+	if left, kept := deployment.Query[string](o.Deployment, remainsSQL), deployment.Query[int](o.Deployment, rows); left != ownComment || kept != rowsBefore {
 		o.t.Errorf("%q remains, and the outbox has %d of %d rows", left, kept, rowsBefore)
 	}
 	o.next()
