@@ -128,7 +128,6 @@ func (o *operator) recoverManually() {
 	newest := deployment.Query[string](o.Deployment, o.InsertSQL()+` RETURNING id::text`)
 	o.next() // SINCE
 	o.next() // ROWS and ORDER
-	o.next() // drop the slot
 	o.next() // the relay that takes the snapshot
 	o.relay.Await(o.t, 0, "snapshot complete, all rows are acknowledged")
 	o.relay.Stop(o.t)
@@ -237,6 +236,9 @@ func testSlotReplaced(t *testing.T, s *section) {
 	o.requireOutput("FAILED")
 
 	o.follow(manualRecovery)
+	for i := range o.pending { // as the page says for a slot that the relay has not reported
+		o.pending[i].text = strings.Replace(o.pending[i].text, "when_needed", "always", 1)
+	}
 	o.set("ORDER", "created_at, cmin::text::bigint")
 	o.relay.Stop(t)
 	o.recoverManually()
