@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -75,8 +76,12 @@ func (j *judge) nextMigrationStep(shardSlots []string) error {
 		return err
 	}
 	if j.Publication == nil || !j.Slot.created() || j.unreadable() != nil {
+		instruction := "create the unsharded slot, with each statement in its own transaction"
+		if j.Slot != nil {
+			instruction += ". That replaces the existing one. " + slotguard.DropWarning
+		}
 		return &replication.Remedy{
-			Err:  step(1, "create the unsharded slot, with each statement in its own transaction"),
+			Err:  step(1, instruction),
 			SQL:  j.createUnshardedSQL(),
 			Then: "repeat this command for the next step",
 		}
