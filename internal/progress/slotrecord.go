@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -58,8 +59,11 @@ type SlotRecord struct {
 	// Limit is the position beyond which no relay has confirmed the slot, or 0 if that is unknown.
 	Limit pglogrepl.LSN
 
+	// FailoverUnknown is why a failover could not be examined, which might have explained a slot beyond the limit.
+	FailoverUnknown error
+
 	history History
-	// replayEnd is where this server stopped replaying WAL, if a relay was running at that point.
+	// replayEnd is where this server stopped replaying WAL, if a relay was running at that point. See ReadFailover.
 	replayEnd pglogrepl.LSN
 }
 
@@ -101,16 +105,36 @@ func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
 				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
-				coalesce(max(owner), ''),
-				coalesce(CASE WHEN max(lease_until) + $3::interval > pg_last_xact_replay_timestamp() THEN pg_last_wal_replay_lsn() END, '0/0')::text
-			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker, runningWithin).
-			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &owner, &r.replayEnd)
+				coalesce(max(owner), '')
+			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker).
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &owner)
 	})
 	if err != nil {
 		return SlotRecord{}, fmt.Errorf("read %s: %w", s.Table, err)
 	}
 	r.Writable, r.history = r.Writable && !access.standby && access.Check(ToWrite) == nil, parseHistory(owner)
 	return r, nil
+}
+
+// ReadFailover completes a record for Exceeded. It queries the server only if the slot is beyond the limit on another
+// timeline. Where the replay functions are rejected, as on Aurora, no failover excuses such a slot.
+func (s Store) ReadFailover(ctx context.Context, conn *pgx.Conn, r *SlotRecord, confirmed pglogrepl.LSN, now History) error {
+	if !r.Beyond(confirmed) || r.history.Timeline == now.Timeline {
+		return nil
+	}
+	err := briefly.Run(ctx, conn, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, `SELECT coalesce(CASE WHEN max(lease_until) + $1::interval > pg_last_xact_replay_timestamp()
+			THEN pg_last_wal_replay_lsn() END, '0/0')::text FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), runningWithin).Scan(&r.replayEnd)
+	})
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("look for a failover with pg_last_xact_replay_timestamp() and pg_last_wal_replay_lsn(): %w", err)
+	if sqlstate.IsUnavailableFunction(err) {
+		r.FailoverUnknown = err
+		return nil
+	}
+	return err
 }
 
 // briefly does not wait behind DDL on the progress table.

@@ -2,14 +2,17 @@ package start
 
 import (
 	"context"
-	"errors"
 
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// readRecord must follow the reading of the slot. A table that cannot be read says nothing.
+// readRecord must follow the reading of the slot. A failed query must not count as an empty record, which would
+// make a replaced slot look intact. The one exception is a locked progress table: an existing slot is then
+// streamed, and the relay logs that it is unprotected.
 func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	if s.cfg.Progress == (replication.Name{}) || f.Standby {
 		return nil
@@ -17,11 +20,13 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	f.record, err = s.cfg.store().LoadSlotRecord(ctx, s.sql)
-	if err == nil {
-		err = s.readPeers(ctx, f)
-	}
-	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !s.sql.IsClosed() {
+	switch {
+	case f.Slot != nil && pgsession.IsLockTimeout(err):
 		return nil
+	case err != nil:
+		return err
+	case f.Slot == nil:
+		return s.readPeers(ctx, f)
 	}
-	return err
+	return s.cfg.store().ReadFailover(ctx, s.sql, &f.record, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(s.history))
 }

@@ -51,6 +51,9 @@ func (j *judge) replacedSlot() error {
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
 	remedy.Then += ". Only if nothing is missing, as after going back to Debezium, pg_upgrade or a rollback to an older release, accept the slot with " +
 		j.cfg.store().ForgetLimitSQL() + ";"
+	if err := j.record.FailoverUnknown; err != nil {
+		remedy.Err = fmt.Errorf("%w. The slot may only have come through a failover, but this server cannot show that (%v)", remedy.Err, err)
+	}
 	return remedy
 }
 

@@ -25,6 +25,13 @@ func IsWriteDenied(err error) bool {
 	return Is(err, InsufficientPrivilege) || Is(err, readOnlyTransaction)
 }
 
+// IsUnavailableFunction reports that the server lacks a function, or does not let the role call it. Aurora uses
+// the first two codes, for functions that it does not support, and for those that need logical replication.
+func IsUnavailableFunction(err error) bool {
+	const featureNotSupported, wrongState, undefinedFunction = "0A000", "55000", "42883"
+	return Is(err, featureNotSupported) || Is(err, wrongState) || Is(err, undefinedFunction) || Is(err, InsufficientPrivilege)
+}
+
 // ExplainMissingTable appends the remedy to an error about a table that does not exist. It returns any other error unchanged.
 func ExplainMissingTable(err error, remedy string) error {
 	const undefinedTable = "42P01"

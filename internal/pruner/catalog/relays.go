@@ -79,7 +79,7 @@ func Stamp(ctx context.Context, conn *pgx.Conn, names []string) error {
 		_, err = conn.Exec(ctx, `SELECT pg_catalog.pg_stat_reset_replication_slot(slot_name) FROM pg_catalog.pg_stat_replication_slots WHERE stats_reset IS NULL AND slot_name = ANY ($1)`, names)
 	}
 	if err != nil {
-		return fmt.Errorf("reset the statistics of the replication slots: %w", err)
+		return fmt.Errorf("reset the statistics of the replication slots with pg_stat_reset_replication_slot(): %w", err)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -79,7 +80,8 @@ func (r *round) viewRelays(ctx context.Context, stamp bool) (*view, error) {
 
 func (r *round) viewSlots(ctx context.Context, v *view, names []string, stamp bool) error {
 	if stamp { // in a transaction of its own, because PostgreSQL caches its statistics views until one ends
-		if err := r.transact(ctx, func(ctx context.Context) error { return catalog.Stamp(ctx, r.conn, names) }); err != nil {
+		err := r.transact(ctx, func(ctx context.Context) error { return catalog.Stamp(ctx, r.conn, names) })
+		if err != nil && !sqlstate.IsUnavailableFunction(err) { // without a stamp, the proof is only interrupted more often
 			return err
 		}
 	}
@@ -93,7 +95,7 @@ func (r *round) viewSlots(ctx context.Context, v *view, names []string, stamp bo
 			return err
 		}
 		if _, err := r.conn.Exec(ctx, "SELECT pg_catalog.pg_stat_clear_snapshot()"); err != nil {
-			return fmt.Errorf("discard the cached statistics: %w", err)
+			return fmt.Errorf("discard the cached statistics with pg_stat_clear_snapshot(): %w", err)
 		}
 		v.slots, err = catalog.Slots(ctx, r.conn, names)
 		return err

@@ -59,6 +59,8 @@ type Config struct {
 	FakeKafka bool
 	// Kafka replaces the shared broker with a cluster of the test's own.
 	Kafka *kafkaserver.Cluster
+	// Rejects matches the functions that the server rejects from the start. See pgtest.DB.RejectFunctions.
+	Rejects string
 	// IgnoreValues is for converters that do not send the payload's text as it is.
 	IgnoreValues bool
 }
@@ -126,6 +128,9 @@ func newDeployment(t *testing.T, config Config) *Deployment {
 	}
 	d := &Deployment{t: t, config: config, Dir: t.TempDir(), prefix: kafkatest.UniquePrefix(t)}
 	d.Server = pgtest.New(t, config.Server)
+	if config.Rejects != "" {
+		DB(d.Server).RejectFunctions(t, config.Rejects)
+	}
 	d.relayLink, d.appLink = faultproxy.New(t, address(d.Server)), faultproxy.New(t, address(d.Server))
 	d.startKafka()
 	return d
