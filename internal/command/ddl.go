@@ -36,9 +36,15 @@ func printDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 		return sql, daemon.Configuration(err)
 	case form == settings.DDLAdopt && s.Relay.Mode != polling.Polls:
 		return "", daemon.Configuration(errors.New("-print-ddl=adopt requires -mode polling; in replication mode, send existing rows with -resend"))
-	case s.Relay.Mode == polling.Polls || s.Relay.Recover || asksForRecoveryDDL(ctx, s, asked):
+	case s.Relay.Mode == polling.Polls || s.Relay.Recover:
 		return setupDDL(ctx, s, asked)
-	case form == settings.DDLPartitioned:
+	}
+	switch recovers, err := asksForRecoveryDDL(ctx, s, asked); {
+	case err != nil:
+		return "", err
+	case recovers:
+		return setupDDL(ctx, s, asked)
+	case asked.Value == settings.DDLPartitioned:
 		return schema.DDLPartitioned, nil
 	}
 	return schema.DDL, nil
@@ -65,9 +71,9 @@ func migration(ctx context.Context, s *settings.Settings) (string, error) {
 }
 
 // asksForRecoveryDDL reports whether the options name a database in which slot recovery is set up.
-func asksForRecoveryDDL(ctx context.Context, s *settings.Settings, asked *options.InfoError) bool {
+func asksForRecoveryDDL(ctx context.Context, s *settings.Settings, asked *options.InfoError) (bool, error) {
 	if !namesDatabase(s) || asked.Mistakes != nil && !asked.Mistakes.Missing() {
-		return false
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()

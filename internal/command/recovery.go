@@ -2,18 +2,26 @@ package command
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
 
 // recoveryInEffect reports whether a relay with these options would recover a lost slot. If the
-// database cannot be asked, only -slot.recover counts.
-func recoveryInEffect(ctx context.Context, s *settings.Settings) bool {
+// database cannot be reached, or the role may not read the progress table, only -slot.recover counts.
+func recoveryInEffect(ctx context.Context, s *settings.Settings) (bool, error) {
 	source := s.Relay.Settings
 	if source.Recover || !source.RecoverIfSetUp {
-		return source.Recover
+		return source.Recover, nil
 	}
 	source.Replication, source.Polling = s.Connection(), s.Polls()
 	state, err := source.Inspect(ctx)
-	return err == nil && state.Recover
+	if errors.As(err, new(*pgconn.PgError)) && !errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, progress.ErrUnreadable) {
+		return false, fmt.Errorf("find out whether slot recovery is set up: %w", err)
+	}
+	return err == nil && state.Recover, nil
 }

@@ -95,10 +95,14 @@ func auditedDatabase(ctx context.Context, s *settings.Settings, where string) (v
 		return verify.DatabaseConfig{}, daemon.Configuration(err)
 	}
 	config.Replication.Selection.Where = where
+	recovers, err := recoveryInEffect(ctx, s)
+	if err != nil {
+		return verify.DatabaseConfig{}, err
+	}
 	return verify.DatabaseConfig{
 		Replication: config.Replication,
 		Polling:     config.Polling,
-		Recover:     recoveryInEffect(ctx, s),
+		Recover:     recovers,
 		Routing:     &config.Options,
 		Registry:    config.Registry,
 		TimeColumn:  s.Verify.TimeColumn,

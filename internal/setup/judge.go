@@ -20,6 +20,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -193,7 +194,11 @@ func (j *setupJudge) warnAboutUnsent(ctx context.Context, config check.Config) {
 	if j.result.CreatedOutbox {
 		return
 	}
-	unsent, _ := check.FindUnsent(ctx, config) // the verdict has any cause that matters to the relay
+	unsent, err := check.FindUnsent(ctx, config)
+	// A failed login and a missing privilege are reported with the verdict.
+	if errors.As(err, new(*pgconn.PgError)) && !errors.As(err, new(*pgconn.ConnectError)) && !sqlstate.Is(err, sqlstate.InsufficientPrivilege) {
+		j.report.Warning("cannot check for tables and headers that would go unsent: " + err.Error())
+	}
 	warnings := unsent.Tables
 	if j.result.Changed {
 		warnings = append(warnings, unsent.Headers...)

@@ -19,6 +19,7 @@ type outbox struct {
 	log       zerolog.Logger
 	lateLog   loglimit.Limiter
 	unusedLog loglimit.Limiter
+	ageLog    loglimit.Limiter
 
 	numbered    *cursor.Table
 	rel         *schema.Relation

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
@@ -51,8 +52,10 @@ func (s *Source) renumber(ctx context.Context, o *outbox) {
 // connection fails the next statement too.
 func (s *Source) walPosition(ctx context.Context) pglogrepl.LSN {
 	now, err := pinnedsql.CurrentLSN(ctx, s.conn)
-	if err != nil {
+	if sqlstate.IsUnavailableFunction(err) {
 		s.cfg.Log.Debug().Err(err).Msg("the WAL position is unavailable")
+	} else if err != nil {
+		s.cfg.Log.Warn().Err(err).Msg("the WAL position is unavailable")
 	}
 	return now
 }

@@ -34,7 +34,5 @@ func (m *Manager) warnAboutTables(ctx context.Context) {
 		}
 		return err
 	})
-	if err != nil {
-		m.cfg.Log.Debug().Err(err).Msg("cannot examine the outbox tables")
-	}
+	newMonitorLog(m.cfg.Log, "cannot examine the outbox tables", "").observe(err)
 }

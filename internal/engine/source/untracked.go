@@ -21,6 +21,7 @@ import (
 // progress row. Publishing such a table must not make the relay ready. A table that was already published when the process
 // started is left alone, because an operator may have sent its older rows long ago.
 type newTables struct {
+	lookups *monitorLog     // nil before the first query
 	settled map[uint32]bool // nil before the first sample
 	problem error
 }
@@ -56,9 +57,10 @@ func (n *newTables) check(ctx context.Context, s *Settings, tables []start.Table
 	err := s.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgsession.Tx{LockTimeout: time.Second}.Run(ctx, conn, func(ctx context.Context) error { return n.examine(ctx, conn, s, unsettled) })
 	})
-	if err != nil {
-		s.Polling.Log.Debug().Err(err).Msg("cannot look up the progress rows of new tables")
+	if n.lookups == nil {
+		n.lookups = newMonitorLog(s.Polling.Log, "cannot look up the progress rows of new tables", "the progress rows of new tables can be looked up again")
 	}
+	n.lookups.observe(err)
 	return n.problem
 }
 
