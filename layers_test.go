@@ -161,6 +161,7 @@ func TestSQLStaysInItsHome(t *testing.T) {
 		{"judges a slot; use dbstate.Slot or dbstate.SlotLostSQL", `wal_status (=|<>|!=|IS|IN|NOT|WHEN)|invalidation_reason`, []string{"internal/postgres/dbstate"}},
 		{"drops or advances a slot; use package slotguard", `pg_drop_replication_slot|pg_replication_slot_advance|pg_logical_slot_get|DROP_REPLICATION_SLOT`, []string{
 			"internal/postgres/slotguard",
+			"internal/postgres/dbstate/functions.go", // it calls them without a slot
 			// These only print the statement for an operator, with what it loses.
 			"replication/slot.go", "replication/errors.go", "replication/start/shards_migration.go", "internal/engine/source/slot.go",
 		}},

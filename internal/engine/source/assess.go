@@ -25,6 +25,9 @@ func Assess(s Settings, f *Facts) Verdict {
 	default:
 		a.follow()
 	}
+	for _, err := range f.Rejected {
+		a.add(AboutFunction, Harmless, err)
+	}
 	slices.SortStableFunc(a.Problems, func(x, y Problem) int { return cmp.Compare(x.Effect, y.Effect) })
 	return a.Verdict
 }

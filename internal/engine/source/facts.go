@@ -30,6 +30,8 @@ type Facts struct {
 	Tables    *Tables      // for polling and slot recovery
 	// Unwritable is why a stream without slot recovery cannot update its progress row.
 	Unwritable error
+	// Rejected has an error for each function that the relay may need and cannot call.
+	Rejected []error
 
 	Memory start.Memory
 	// HadProgress reports that this process has streamed with a progress row.
@@ -68,6 +70,9 @@ func (s *Settings) Read(ctx context.Context, purpose Purpose) *Facts {
 		f.State, f.StateErr = s.inspect(ctx, conn)
 		if purpose == ForCheck && f.StateErr == nil && f.State.SlotRecorded && !f.State.Recover {
 			f.Unwritable = progress.StoreOf(s.Polling).CheckWritable(ctx, conn)
+		}
+		if purpose != ForReconnect {
+			f.Rejected = rejectedFunctions(ctx, conn, f.State)
 		}
 		return nil
 	})

@@ -50,6 +50,8 @@ type Manager struct {
 	warnedOff bool
 	opened    bool // a Source was opened, so startup is over
 
+	warnedFunctions []string
+
 	stopWatching func()    // nil before the first Open
 	newTables    newTables // belongs to the running watcher
 }
@@ -109,6 +111,9 @@ func (m *Manager) readFacts(ctx context.Context) *Facts {
 		purpose = ForReconnect
 	}
 	facts := m.cfg.Read(ctx, purpose)
+	if ctx.Err() == nil {
+		m.warnAboutFunctions(facts.Rejected)
+	}
 	facts.Memory, facts.HadProgress = m.memory, m.previous != nil
 	return facts
 }

@@ -35,6 +35,7 @@ type Subject string
 // The subjects that Assess and its callers name.
 const (
 	AboutConnection  Subject = "connection"
+	AboutFunction    Subject = "function"
 	AboutMode        Subject = "mode"
 	AboutProgress    Subject = "progress"
 	AboutPolling     Subject = "polling"

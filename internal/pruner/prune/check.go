@@ -54,6 +54,11 @@ func Check(ctx context.Context, cfg Config) report.Report {
 		}
 		return found.Report
 	}
+	if len(r.outboxes()) > 0 {
+		for _, err := range dbstate.RejectedFunctions(ctx, r.conn, dbstate.PassFunctions) {
+			found.add(checkProof, report.Warning, err.Error())
+		}
+	}
 	if err = r.collectEvidence(ctx); err == nil {
 		err = r.findReaders(ctx)
 	}

@@ -1,0 +1,54 @@
+package managed_test
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+var auroraStep = regexp.MustCompile("(?m)^\\| stream from Aurora .*?`(UPDATE [^`]+)`.*?`(-slot.recover=false)`")
+
+// These builds confirmed the slot on Aurora, but never stored a checkpoint.
+func TestUpgradeOnAurora(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/upgrading.md")
+	step := auroraStep.FindStringSubmatch(string(page))
+	if step == nil {
+		t.Fatalf("the upgrade page has no step for Aurora: %v", err)
+	}
+	for name, followsPage := range map[string]bool{"by the page": true, "without the step": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := deployment.Recommended(t, deployment.Config{FakeKafka: true, Rejects: pgtest.AuroraRejects})
+			old := proctest.Launch(t, procs.Config{Path: release.Relay(t, release.Eighth), Dir: d.Dir, Args: []string{"-config", "outbox.conf"}})
+			old.Await(t, 0, "slot recovery would fail if the slot were lost")
+			d.StartWriting()
+			d.StopWriting()
+			d.Judge()
+			old.Kill(t)
+			d.Await(`SELECT NOT active FROM pg_replication_slots`)
+			d.StartWriting()
+			if followsPage {
+				d.Exec(step[1])
+				once := d.Relay(step[2]).Streaming(t)
+				d.AwaitDelivery()
+				once.Stop(t)
+			}
+
+			relay := d.Relay().Streaming(t)
+			d.Await(`SELECT mode = 'replication' AND done > 0 AND checkpoint_at IS NOT NULL FROM outbox_relay`)
+			if report := d.RequireDelivered(); followsPage {
+				if err := report.ExactlyOnce(); err != nil {
+					t.Error(err)
+				}
+			}
+			relay.Stop(t)
+		})
+	}
+}
