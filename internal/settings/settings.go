@@ -157,7 +157,7 @@ func (s *Settings) declareOperation(g *options.Group) {
 	g.Int(&s.MaxTopics, "metrics.max-topics", health.DefaultMaxTopics, "maximum number of topics with per-topic metrics; further topics are aggregated", options.AtLeast(1), options.AtMost(10_000))
 	s.Check.declare(g)
 	s.Setup.declare(g)
-	g.Duration(&s.Relay.ReadyMaxAge, "ready.max-age", time.Minute, "/readyz reports not ready when the oldest unacknowledged event is older than this", options.AtLeast(time.Millisecond))
+	g.Duration(&s.Relay.ReadyMaxAge, "ready.max-age", time.Minute, "/readyz reports not ready when an unacknowledged event, or WAL that was not received, is older than this", options.AtLeast(time.Millisecond))
 	s.Log.Declare(g)
 	s.declareInformation(g)
 	declarePrintMetrics(g)

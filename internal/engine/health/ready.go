@@ -21,7 +21,8 @@ const (
 // events would reach Kafka. It is a pure function, and the only rule behind /readyz.
 func Evaluate(s Status, maxAge time.Duration) Status {
 	s.NotStreaming, s.Kafka.Problem = s.readProblem(), s.sendProblem()
-	problems := []string{s.NotStreaming, s.HeldBack, s.Kafka.Problem}
+	s.Behind = s.behindProblem(maxAge)
+	problems := []string{s.Behind, s.NotStreaming, s.HeldBack, s.Kafka.Problem}
 	if s.Unacked.Full && s.Kafka.Problem != "" {
 		problems = append(problems, fmt.Sprintf("the queue is full with %d unacknowledged events (max.queue.size, max.queue.size.in.bytes), "+
 			"so all topics are paused", s.Unacked.Events))
@@ -64,6 +65,18 @@ func (s *Status) readProblem() string {
 		return inactive + " (between sessions)"
 	}
 	return s.Unreachable
+}
+
+// behindProblem covers the events that have not been received, whose age is unknown. It returns "" if the relay
+// is not ready for a reason that also leaves WAL unread, so that PostgreSQL is not blamed for that.
+func (s *Status) behindProblem(maxAge time.Duration) string {
+	age := s.age(s.UnreceivedSince)
+	if age <= maxAge || s.HeldBack != "" || s.Kafka.Problem != "" || s.age(s.Unacked.Oldest) > maxAge {
+		return ""
+	}
+	return fmt.Sprintf("WAL that PostgreSQL wrote %s ago has not been received (ready.max-age is %s); the server is probably decoding "+
+		"a large transaction or a backlog, which may be of other tables. Do not restart the relay, because the decoding would start again; "+
+		"see docs/runbook.md#bulk-jobs", age.Round(time.Second), maxAge)
 }
 
 // sendProblem returns why events do not reach Kafka, or "".

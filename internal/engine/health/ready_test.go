@@ -25,6 +25,10 @@ func TestReadiness(t *testing.T) {
 		{"draining a backlog", func(s *Status) { s.Unacked = Unacked{Events: 7, Full: true, Oldest: ago(30)} }, nil},
 		{"leader election", func(s *Status) { s.Kafka.RetryingSince = ago(2) }, nil},
 		{"late", func(s *Status) { s.Unacked = Unacked{Events: 7, Oldest: ago(61)} }, []string{"ready.max-age"}},
+		{"recent WAL is unreceived", func(s *Status) { s.UnreceivedSince = ago(59) }, nil},
+		{"bulk job", func(s *Status) { s.UnreceivedSince = ago(61) }, []string{"large transaction"}},
+		{"bulk job without keepalives", func(s *Status) { s.UnreceivedSince, s.LastReceived = ago(61), ago(9) }, []string{"large transaction", "sent nothing"}},
+		{"Kafka leaves WAL unread", func(s *Status) { s.UnreceivedSince, s.Kafka.RetryingSince = ago(61), ago(70) }, []string{"not acknowledged"}},
 		{"stalled", stall, []string{"acknowledged nothing for 9s"}},
 		{"throttled", func(s *Status) {
 			stall(s)

@@ -28,6 +28,9 @@ type Status struct {
 	DeadLetters DeadLetters `json:"dead_letters"`
 	ExactlyOnce bool        `json:"exactly_once"` // transactional.id is set
 
+	// Behind says that PostgreSQL is late in sending its WAL, if nothing else explains that.
+	Behind string `json:"-"`
+
 	At      time.Time `json:"-"`
 	waiting map[queue.Group]queue.Waiting
 	// sendingStopped is set from the moment that a session stops its producer, until the next session.

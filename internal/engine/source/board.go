@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -24,6 +25,7 @@ type view struct {
 	openedAt time.Time
 
 	slotSample  *start.Sample
+	walMarks    walMarks
 	tableSample *polling.Sample
 	unusedSlot  *SlotUsage
 	progress    *Progress
@@ -71,12 +73,40 @@ const heldBackExpiry = 12 * time.Second
 
 func (v *view) isHeldBack() bool { return time.Since(v.heldBackAt) < heldBackExpiry }
 
-// unreadWAL returns the bytes that the running stream has not received. Positions of
-// earlier sessions do not count: the server may have been restored since.
-func (v *view) unreadWAL() int64 {
-	received := uint64(v.slotSample.Slot().ConfirmedFlushLSN)
-	if v.reader != nil {
-		received = max(received, v.consumer.Delivery.Received())
+// received returns how far the running stream has read. Positions of earlier sessions do not count: the
+// server may have been restored since.
+func (v *view) received() (position uint64) {
+	if v.slotSample != nil && v.slotSample.Slot() != nil {
+		position = uint64(v.slotSample.Slot().ConfirmedFlushLSN)
 	}
-	return max(0, int64(v.slotSample.Facts.End)-int64(received))
+	if v.reader != nil {
+		position = max(position, v.consumer.Delivery.Received())
+	}
+	return position
+}
+
+// unreadWAL returns the bytes that the running stream has not received.
+func (v *view) unreadWAL() int64 { return max(0, int64(v.slotSample.Facts.End)-int64(v.received())) }
+
+// reception describes the running stream. Without one, whatever the walsender has sent went to another relay.
+func (v *view) reception() reception {
+	if s, streaming := v.reader.(*stream); streaming {
+		return reception{position: v.received(), sentAt: s.state.lastMessage()}
+	}
+	return reception{position: v.received(), sentAt: time.Now()}
+}
+
+// markWAL remembers where the latest sample found the WAL's end.
+func (v *view) markWAL() {
+	if slot := (*dbstate.Slot)(v.slotSample.Slot()); slot != nil {
+		v.walMarks = v.walMarks.with(time.Now(), uint64(v.slotSample.Facts.End), slot.SenderIdle(), v.reception())
+	}
+}
+
+// unreceivedSince returns since when the server has had WAL that the running stream lacks, or the zero time.
+func (v *view) unreceivedSince() time.Time {
+	if v.reader == nil {
+		return time.Time{}
+	}
+	return v.walMarks.unreceivedSince(v.reception())
 }

@@ -81,8 +81,9 @@ type backlogMeter struct {
 	peakBytes     int64 // 0 while there is no backlog
 }
 
-// sample records the unread WAL and the number of events acknowledged so far.
-func (b *backlogMeter) sample(now time.Time, unread int64, events uint64) {
+// sample records the unread WAL and the number of events acknowledged so far. waiting reports that WAL of an
+// earlier sample is still unread. That may be only a few bytes while the server replays a large transaction.
+func (b *backlogMeter) sample(now time.Time, unread int64, events uint64, waiting bool) {
 	if b.peakBytes == 0 {
 		if unread < backlogStartBytes {
 			return
@@ -95,7 +96,7 @@ func (b *backlogMeter) sample(now time.Time, unread int64, events uint64) {
 	b.peakBytes, b.BytesLeft = max(b.peakBytes, unread), unread
 	b.update(now, events, 1-float64(unread)/float64(b.peakBytes))
 	switch {
-	case unread < backlogEndBytes:
+	case unread < backlogEndBytes && !waiting:
 		if now.Sub(b.Since) >= minLoggedBacklog {
 			b.logNow(now, "caught up")
 		}

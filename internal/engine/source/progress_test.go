@@ -17,7 +17,7 @@ func TestBacklogProgressIsPublishedAndLogged(t *testing.T) {
 	now, events := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), uint64(1000)
 	sample := func(left int64, more uint64) {
 		now, events = now.Add(5*time.Second), events+more
-		b.sample(now, left, events)
+		b.sample(now, left, events, false)
 	}
 	sample(20<<20, 10)
 	if b.board.read().progress != nil {
@@ -30,6 +30,9 @@ func TestBacklogProgressIsPublishedAndLogged(t *testing.T) {
 	want := Progress{Since: began, Events: 20000, EventsPerSecond: 1000, Done: 0.2, SecondsLeft: 80, BytesLeft: 800 << 20}
 	if diff := cmp.Diff(want, *b.board.read().progress, cmp.Comparer(func(a, b float64) bool { return a-b < 1e-6 && b-a < 1e-6 })); diff != "" {
 		t.Error(diff)
+	}
+	if b.sample(now, 1<<20, events, true); b.board.read().progress == nil || strings.Contains(out.String(), "caught up") {
+		t.Error("the backlog has ended while the server replays a transaction")
 	}
 	sample(1<<20, 5000)
 	if b.board.read().progress != nil {

@@ -31,6 +31,8 @@ type Status struct {
 
 	Unreachable string    `json:"-"` // why contact with PostgreSQL is lost
 	OldestHeld  time.Time `json:"-"` // commit time of an event that waits for its transaction to be visible
+	// UnreceivedSince is when the server had written the oldest WAL that the stream has not received, or zero.
+	UnreceivedSince time.Time `json:"-"`
 }
 
 // Switch is a mode switch that has not completed.
@@ -105,6 +107,7 @@ func (m *Manager) Status() Status {
 	} else {
 		v.describePositions(&s)
 		v.describeSlot(&s)
+		s.UnreceivedSince = v.unreceivedSince()
 	}
 	if v.reader != nil {
 		v.reader.describe(&s)

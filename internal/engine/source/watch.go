@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
@@ -46,7 +48,15 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 func (m *Manager) watchTables(ctx context.Context) {
 	m.newTables.polling()
 	defer background(ctx, m.watchUnusedSlot)()
-	polling.Watch(visibility.WithStallObserver(ctx, m.trackStalledCommits), *m.cfg.Polling, sampleInterval, func(sample polling.Sample) {
+	tables := newMonitorLog(m.cfg.Log, "cannot measure the backlog in the outbox tables", "the backlog can be measured again")
+	stalls := newMonitorLog(m.cfg.Log, "cannot look for stalled commits", "stalled commits can be found again")
+	trackStalls := func(stall, err error) {
+		if stalls.observe(err); err == nil {
+			m.trackStalledCommits(stall)
+		}
+	}
+	polling.Watch(visibility.WithStallObserver(ctx, trackStalls), *m.cfg.Polling, sampleInterval, func(sample polling.Sample) {
+		tables.observe(sample.Err)
 		m.board.update(func(v *view) {
 			v.tableSample = &sample
 			v.sampled(sample.Err)
@@ -55,13 +65,10 @@ func (m *Manager) watchTables(ctx context.Context) {
 }
 
 // trackStalledCommits reports when the poller's own commits start or stop waiting for a standby.
-func (m *Manager) trackStalledCommits(stall, err error) {
-	switch {
-	case err != nil:
-		m.cfg.Log.Debug().Err(err).Msg("cannot look for stalled commits")
-	case stall != nil:
+func (m *Manager) trackStalledCommits(stall error) {
+	if stall != nil {
 		m.report.StandbyBehind(m.cfg.Replication.Slot, stall.Error())
-	default:
+	} else {
 		m.report.standbyCaughtUp()
 	}
 }
@@ -73,12 +80,12 @@ func (r *reporter) standbyCaughtUp() {
 
 // watchUnusedSlot reports a slot that exists in polling mode, because it fills the disk.
 func (m *Manager) watchUnusedSlot(ctx context.Context) {
+	lookups := newSlotLog(m.cfg.Log)
 	for warned := false; ; {
 		usage, err := m.cfg.SlotUsage(ctx)
-		if err != nil {
-			m.cfg.Log.Debug().Err(err).Msg("cannot look up the slot")
+		if lookups.observe(err); err == nil { // a failed query must not resolve the alert
+			m.board.update(func(v *view) { v.unusedSlot = usage })
 		}
-		m.board.update(func(v *view) { v.unusedSlot = usage })
 		if slot := m.cfg.Replication.Slot; usage != nil && !warned && m.cfg.Mode == polling.Polls {
 			warned = true
 			m.cfg.Log.Warn().Err(UnusedSlotError(slot)).Str("slot", slot).Msg("unused replication slot retains WAL")
@@ -89,11 +96,16 @@ func (m *Manager) watchUnusedSlot(ctx context.Context) {
 	}
 }
 
+func newSlotLog(log zerolog.Logger) *monitorLog {
+	return newMonitorLog(log, "cannot look up the slot", "the slot can be looked up again")
+}
+
 func (m *Manager) watchSlot(ctx context.Context) {
+	lookups := newSlotLog(m.cfg.Log)
 	w := slotWatcher{cfg: m.cfg, report: m.report}
 	w.backlog.progressMeter = progressMeter{log: m.cfg.Log, board: m.board}
 	start.Watch(ctx, m.cfg.Replication, sampleInterval, func(sample start.Sample) {
-		if sample.Err == nil {
+		if lookups.observe(sample.Err); sample.Err == nil {
 			untracked := m.newTables.check(ctx, &m.cfg.Settings, sample.Facts.Tables, m.board.read().recovers)
 			sample.Tables = errors.Join(untracked, sample.Tables)
 		}
@@ -117,6 +129,7 @@ type slotWatcher struct {
 func (w *slotWatcher) observe(sample start.Sample) {
 	w.report.board.update(func(v *view) {
 		v.slotSample = &sample
+		v.markWAL()
 		v.sampled(sample.Err)
 	})
 	v := w.report.board.read()
@@ -124,7 +137,6 @@ func (w *slotWatcher) observe(sample start.Sample) {
 	w.yieldToShutdown(&v)
 	w.trackBacklog(&v)
 	if sample.Err != nil {
-		w.cfg.Log.Debug().Err(sample.Err).Msg("cannot look up the slot")
 		return
 	}
 	w.cfg.OnTables(sample.Facts.Tables, sample.At)
@@ -153,7 +165,8 @@ func (w *slotWatcher) trackBacklog(v *view) {
 	w.sessionStart = v.openedAt
 	if measurable {
 		acked, _ := v.consumer.Delivery.Counts()
-		w.backlog.sample(v.slotSample.At, v.unreadWAL(), uint64(acked))
+		since := v.unreceivedSince()
+		w.backlog.sample(v.slotSample.At, v.unreadWAL(), uint64(acked), !since.IsZero() && since.Before(v.slotSample.At))
 	}
 }
 

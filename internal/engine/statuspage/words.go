@@ -51,6 +51,8 @@ func describe(v *health.Status, now time.Time) Words {
 		return brokersDown(v, now)
 	case v.State == health.PhaseSnapshot:
 		return advancing("Relaying a snapshot.", v.Progress)
+	case v.Behind != "":
+		return Words{Tone: Bad, Title: "PostgreSQL is delaying new events.", Detail: waitFor(v), Reason: v.Behind}
 	case !v.LostSince.IsZero():
 		return Words{Tone: Wait, Title: "Resuming after a failure.", Detail: waitFor(v), Reason: v.LastError}
 	case v.NotStreaming != "" && v.State == health.PhaseStreaming:
