@@ -163,24 +163,11 @@ const deletedMessage = "1 unsent events whose rows were deleted"
 // stopBeforeRecovery makes the next start want a recovery, while the slot holds a deleted row. It requires that start to refuse.
 func stopBeforeRecovery(t *testing.T, fault func(*rig)) *rig {
 	t.Helper()
-	r := setUp(t, deployment.Config{FakeKafka: true})
-	r.relay = r.Relay().Streaming(t)
-	r.awaitCheckpoint()
-	r.Exec(r.InsertSQL())
-	r.awaitCheckpoint()
-	r.Await(`SELECT state ->> 'publications' IS NOT NULL FROM outbox_relay`)
-	r.stopRelay()
+	r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true})
 	fault(r)
 	r.writeDeletedRow("deleted", 2)
 	r.Exec(r.InsertSQL())
-
-	before := deployment.Query[string](r.Deployment, slotPositionSQL)
-	r.Relay("-check").MustEnd(t, exitOperator, deletedMessage)
-	r.relay = r.Relay()
-	r.relay.MustEnd(t, exitOperator, deletedMessage)
-	if after := deployment.Query[string](r.Deployment, slotPositionSQL); after != before {
-		t.Fatalf("the slot was moved from %s to %s", before, after)
-	}
+	r.requireStopBeforeRecovery(deletedMessage)
 	return r
 }
 
@@ -207,12 +194,85 @@ func TestRecoveryOfUnpublishedRowsStopsForDeletedRow(t *testing.T) {
 		r.writeRow("unpublished", 1)
 		r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
 	})
-	r.acceptSlotAsAdvised()
-	drain := r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`let a relay with (\S+) catch up`))...).Streaming(t)
-	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", drain.Done())
-	drain.Stop(t)
-	r.resumeAsAdvised()
+	r.drainAsAdvised()
 	r.requireNewestLast()
+}
+
+// drainAsAdvised sends the events of the slot, and then lets the recovery start.
+func (r *rig) drainAsAdvised() {
+	r.t.Helper()
+	r.acceptSlotAsAdvised()
+	drain := r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`let a relay with (\S+) catch up`))...).Streaming(r.t)
+	deployment.DB(r.Server).AwaitConfirmed(r.t, "outbox_relay", drain.Done())
+	drain.Stop(r.t)
+	r.resumeAsAdvised()
+}
+
+// stopAtCheckpoint returns a rig whose stopped relay has a checkpoint and knows the state of its publication.
+func stopAtCheckpoint(t *testing.T, config deployment.Config) *rig {
+	t.Helper()
+	r := setUp(t, config)
+	r.relay = r.Relay().Streaming(t)
+	r.awaitCheckpoint()
+	r.Exec(r.InsertSQL())
+	r.awaitCheckpoint()
+	r.Await(`SELECT bool_and(state ->> 'publications' IS NOT NULL) FROM outbox_relay`)
+	r.stopRelay()
+	return r
+}
+
+// requireStopBeforeRecovery requires the next start to exit without moving the slot.
+func (r *rig) requireStopBeforeRecovery(message string) {
+	r.t.Helper()
+	before := deployment.Query[string](r.Deployment, slotPositionSQL)
+	r.Relay("-check").MustEnd(r.t, exitOperator, message)
+	r.relay = r.Relay()
+	r.relay.MustEnd(r.t, exitOperator, message)
+	if after := deployment.Query[string](r.Deployment, slotPositionSQL); after != before {
+		r.t.Fatalf("the slot was moved from %s to %s", before, after)
+	}
+}
+
+// Without publish_via_partition_root, the slot has a row under the OID of its partition.
+func TestRecoveryStopsForDeletedRowOfPartition(t *testing.T) {
+	t.Parallel()
+	r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true, Table: `CREATE TABLE outbox (` + deployment.Columns + `, PRIMARY KEY (id)) PARTITION BY HASH (id);
+		CREATE TABLE outbox_all PARTITION OF outbox FOR VALUES WITH (MODULUS 1, REMAINDER 0)`})
+	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish_via_partition_root = false)`)
+	r.writeDeletedRow("deleted", 1)
+	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish_via_partition_root = true)`)
+	r.requireStopBeforeRecovery(deletedMessage)
+}
+
+func TestRecoveryKeepsEventsOfDroppedTable(t *testing.T) {
+	t.Parallel()
+	const message = "1 unsent events of a dropped table"
+	config := deployment.Config{FakeKafka: true, Schemas: []string{"public", "billing"}}
+	t.Run("unpublished rows", func(t *testing.T) {
+		t.Parallel()
+		r := stopAtCheckpoint(t, config)
+		r.Exec(r.insertBillingSQL())
+		r.Exec(`DROP SCHEMA billing CASCADE; ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+		r.writeRow("unpublished", 1)
+		r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
+		r.requireStopBeforeRecovery(message)
+		r.drainAsAdvised()
+		r.requireNewestLast()
+	})
+	t.Run("moved slot", func(t *testing.T) {
+		t.Parallel()
+		r := stopAtCheckpoint(t, config)
+		r.writeRow("skipped", 1)
+		r.Exec(advanceSlotSQL)
+		r.Exec(r.insertBillingSQL())
+		r.Exec(`DROP SCHEMA billing CASCADE`)
+		r.restart()
+		r.awaitLog(0, "slot recovery complete")
+		r.requireNewestLast()
+		if log := r.relay.Stderr(); !strings.Contains(log, message) {
+			t.Errorf("no warning in:\n%s", log)
+		}
+	})
 }
 
 // The check for deleted rows reads a copy of the slot.

@@ -33,10 +33,7 @@ func (c *config) checkDeleted(ctx context.Context, publication string, rows []pr
 		return nil
 	}
 	err := pgsession.WithConn(ctx, c.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		waiting, err := c.readWaiting(ctx, conn, publication, rows)
-		for i := 0; err == nil && i < len(rows); i++ {
-			err = c.requireRows(ctx, conn, &rows[i], waiting[rows[i].OID], cause)
-		}
+		err := c.checkWaiting(ctx, conn, publication, rows, cause)
 		if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
 			c.Log.Warn().Err(err).Msg("cannot check the replication slot for events whose rows were deleted; slot recovery does not send such events")
 			return nil
@@ -49,12 +46,53 @@ func (c *config) checkDeleted(ctx context.Context, publication string, rows []pr
 	return err
 }
 
-// readWaiting returns, by table, the positions of the slot's unsent events.
-func (c *config) readWaiting(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row) (map[uint32]cursor.Ranges, error) {
-	h := &waitingRows{filter: filter{column: c.Position}, positions: make(map[uint32]cursor.Ranges)}
+// checkWaiting compares the slot's unsent events with the tables.
+func (c *config) checkWaiting(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row, cause progress.RecoveryCause) error {
+	waiting, err := c.readWaiting(ctx, conn, publication, rows)
+	if err != nil {
+		return err
+	}
+	for i := range rows {
+		if err := c.requireRows(ctx, conn, &rows[i], waiting.of(rows[i].OID), cause); err != nil {
+			return err
+		}
+	}
+	for oid, row := range waiting.filter.rows {
+		if !row.Dropped || len(waiting.positions[oid]) == 0 {
+			continue
+		}
+		reason := fmt.Sprintf("the slot holds %d unsent events of a dropped table", waiting.of(oid).Count())
+		if cause == progress.RowsNotStreamed { // this recovery advances the slot; the others usually stream such events afterwards
+			return c.store().Unrecoverable(row, cause, progress.Obstacle{Reason: reason})
+		}
+		c.Log.Warn().Err(errors.New(reason)).Msg("slot recovery loses the events of a dropped table if it must advance the slot")
+	}
+	return nil
+}
+
+// loadDropped adds the progress rows of dropped tables to a filter, under the OIDs that the slot knows.
+func (c *config) loadDropped(ctx context.Context, conn *pgx.Conn, f *filter) error {
+	all, err := c.store().Load(ctx, conn)
+	for _, row := range all {
+		if oid := row.State.Origin.Table; row.Dropped && f.rows[oid] == nil {
+			f.rows[oid] = &row
+		}
+	}
+	return err
+}
+
+// readWaiting collects the positions of the slot's unsent events.
+func (c *config) readWaiting(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row) (*waitingRows, error) {
+	h := &waitingRows{filter: filter{column: c.Position}, positions: make(map[uint32][]cursor.Range)}
 	h.filter.load(rows, "")
 	var end pglogrepl.LSN
 	err := pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		if err := h.filter.loadPartitions(ctx, conn, c.Name); err != nil {
+			return err
+		}
+		if err := c.loadDropped(ctx, conn, &h.filter); err != nil {
+			return err
+		}
 		var snapshot string
 		if err := conn.QueryRow(ctx, `SELECT pg_catalog.pg_current_snapshot()::text`).Scan(&snapshot); err != nil {
 			return fmt.Errorf("query the current snapshot: %w", err)
@@ -69,7 +107,7 @@ func (c *config) readWaiting(ctx context.Context, conn *pgx.Conn, publication st
 		h.sentUntil = stored
 	}
 	var decoder replication.Decoder
-	return h.positions, slotguard.Peek(ctx, conn, c.Name, publication, end, func(message []byte) error { return decoder.Decode(message, h) })
+	return h, slotguard.Peek(ctx, conn, c.Name, publication, end, func(message []byte) error { return decoder.Decode(message, h) })
 }
 
 // requireRows returns an error of class Human unless the table has a row at each position.
@@ -108,9 +146,24 @@ type waitingRows struct {
 	// sentUntil excludes what a slot replays after a server crash. The pruner may have deleted those rows.
 	sentUntil pglogrepl.LSN
 	// visible excludes a commit that still waits for a standby. Its rows would look deleted.
-	visible   visibility.Snapshot
-	counts    bool // the current transaction is not excluded
-	positions map[uint32]cursor.Ranges
+	visible visibility.Snapshot
+	counts  bool // the current transaction is not excluded
+	// positions are in commit order. To keep them sorted would take quadratic time for the interleaved rows of concurrent batch jobs.
+	positions map[uint32][]cursor.Range
+}
+
+// of returns the positions of a table's unsent events.
+func (w *waitingRows) of(table uint32) (positions cursor.Ranges) {
+	positions.Add(w.positions[table]...)
+	return positions
+}
+
+// outbox returns the table whose progress row covers a relation of the slot, or 0.
+func (w *waitingRows) outbox(rel *schema.Relation) uint32 {
+	if w.filter.rows[rel.OID] != nil {
+		return rel.OID
+	}
+	return w.filter.outboxOf[rel.OID]
 }
 
 func (w *waitingRows) Begin(b replication.Begin) error {
@@ -119,15 +172,19 @@ func (w *waitingRows) Begin(b replication.Begin) error {
 }
 
 func (w *waitingRows) Relation(rel *schema.Relation) (bool, error) {
-	return w.filter.rows[rel.OID] != nil, nil
+	return w.outbox(rel) != 0, nil
 }
 
 func (w *waitingRows) Insert(rel *schema.Relation, values []schema.Datum) error {
 	position, numbered := w.filter.position(rel, values)
-	if w.counts && numbered && position > 0 && !w.filter.rows[rel.OID].Covers(position) {
-		positions := w.positions[rel.OID]
-		positions.Add(cursor.Range{Lo: position, Hi: position})
-		w.positions[rel.OID] = positions
+	table := w.outbox(rel)
+	if !w.counts || !numbered || position < 1 || w.filter.rows[table].Covers(position) {
+		return nil
+	}
+	if ranges := w.positions[table]; len(ranges) > 0 && ranges[len(ranges)-1].Hi == position-1 {
+		ranges[len(ranges)-1].Hi = position
+	} else {
+		w.positions[table] = append(ranges, cursor.Range{Lo: position, Hi: position})
 	}
 	return nil
 }
