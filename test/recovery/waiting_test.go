@@ -275,6 +275,22 @@ func TestRecoveryKeepsEventsOfDroppedTable(t *testing.T) {
 	})
 }
 
+const uncheckedMessage = "cannot check the replication slot for events whose rows were deleted"
+
+// A relay takes the time that a large backlog needs, so -check must not fail at its own timeout.
+func TestCheckWarnsIfSlotTakesLongToRead(t *testing.T) {
+	t.Parallel()
+	r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true})
+	r.writeRow("skipped", 1)
+	r.Exec(advanceSlotSQL)
+	r.Exec(`ALTER FUNCTION pg_logical_slot_get_binary_changes RENAME TO original_changes;
+		CREATE FUNCTION pg_catalog.pg_logical_slot_get_binary_changes(name, pg_lsn, int, VARIADIC text[]) RETURNS TABLE (data bytea)
+			LANGUAGE sql AS 'SELECT NULL::bytea FROM pg_advisory_xact_lock_shared(7)'`)
+	_, err := r.Connect().Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
+	r.must(err)
+	r.Relay("-check").MustEnd(t, 0, uncheckedMessage)
+}
+
 // The check for deleted rows reads a copy of the slot.
 func TestRecoveryWithoutFreeSlotWarnsAboutDeletedRows(t *testing.T) {
 	t.Parallel()
@@ -283,8 +299,9 @@ func TestRecoveryWithoutFreeSlotWarnsAboutDeletedRows(t *testing.T) {
 	r.Exec(`SELECT pg_create_physical_replication_slot('other_' || n) FROM generate_series(2, current_setting('max_replication_slots')::int) n`)
 	r.AwaitWrites()
 	r.Exec(advanceSlotSQL)
+	r.Relay("-check").MustEnd(t, 0, uncheckedMessage)
 	r.restart()
-	warning := r.awaitLog(0, "cannot check the replication slot for events whose rows were deleted")
+	warning := r.awaitLog(0, uncheckedMessage)
 	r.awaitLog(warning.N, "slot recovery complete")
 	r.RequireDelivered()
 }

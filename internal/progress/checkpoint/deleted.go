@@ -24,6 +24,17 @@ import (
 // them out. Polling sends them from the table instead, which loses each one whose row was deleted. The table cannot tell
 // such a row from a rollback, so only the slot can show that there is none.
 
+const uncheckedMessage = "cannot check the replication slot for events whose rows were deleted"
+
+// warn says, before a recovery starts, that it may lose events.
+func (c *config) warn(message string, cause error) {
+	if c.forecast != nil {
+		c.forecast.Warnings = append(c.forecast.Warnings, fmt.Errorf("%s: %w", message, cause))
+		return
+	}
+	c.Log.Warn().Err(cause).Msg(message)
+}
+
 // checkDeleted returns an error of class Human if the slot holds an unsent event whose row is gone.
 //
 // If the server rejects the check, as for a slot that it cannot decode, the recovery is the only way to deliver
@@ -35,7 +46,7 @@ func (c *config) checkDeleted(ctx context.Context, publication string, rows []pr
 	err := pgsession.WithConn(ctx, c.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
 		err := c.checkWaiting(ctx, conn, publication, rows, cause)
 		if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
-			c.Log.Warn().Err(err).Msg("cannot check the replication slot for events whose rows were deleted; slot recovery does not send such events")
+			c.warn(uncheckedMessage+"; slot recovery does not send such events", err)
 			return nil
 		}
 		return err
@@ -65,7 +76,7 @@ func (c *config) checkWaiting(ctx context.Context, conn *pgx.Conn, publication s
 		if cause == progress.RowsNotStreamed { // this recovery advances the slot; the others usually stream such events afterwards
 			return c.store().Unrecoverable(row, cause, progress.Obstacle{Reason: reason})
 		}
-		c.Log.Warn().Err(errors.New(reason)).Msg("slot recovery loses the events of a dropped table if it must advance the slot")
+		c.warn("slot recovery loses the events of a dropped table if it must advance the slot", errors.New(reason))
 	}
 	return nil
 }
@@ -132,8 +143,7 @@ func (c *config) requireRows(ctx context.Context, conn *pgx.Conn, row *progress.
 		return err
 	})
 	if pgsession.IsLockTimeout(err) {
-		c.Log.Warn().Err(err).Uint32("table_oid", row.OID).
-			Msg("cannot check a locked table for deleted rows; slot recovery does not send their events")
+		c.warn("cannot check a locked table for deleted rows; slot recovery does not send their events", fmt.Errorf("table with OID %d: %w", row.OID, err))
 		return nil
 	}
 	return err

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
@@ -26,6 +28,8 @@ type Forecast struct {
 	Refusal error
 	// Risk is why a later loss of the slot could not be recovered, or nil.
 	Risk error
+	// Warnings say which events of a readable slot the recovery might lose.
+	Warnings []error
 }
 
 // ErrNoCheckpoint is the Risk until a relay has run with Config.Recover.
@@ -69,7 +73,7 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string
 	if streamed := streamedOnly(slices.Clone(rows)); cause != "" && anyCheckpoint(streamed) {
 		forecast.Recovers, forecast.Refusal = true, c.refusal(ctx, conn, streamed, cause)
 		if !lost && forecast.Refusal == nil {
-			forecast.Refusal = c.checkDeleted(ctx, publication, streamed, cause)
+			c.predictDeleted(ctx, &forecast, publication, streamed, cause)
 		}
 	}
 	if !lost && len(tracked) < len(rows) && lacksPrivilege(cause, forecast.Refusal) { // the relay stops with the tables' problems
@@ -82,6 +86,22 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string
 		forecast.Risk = c.risk(ctx, conn, tracked)
 	}
 	return forecast
+}
+
+// peekTimeout leaves time for the rest of -check. A relay reads the whole slot, however long that takes.
+const peekTimeout = 15 * time.Second
+
+// predictDeleted adds the result of checkDeleted to a forecast.
+func (c *config) predictDeleted(ctx context.Context, forecast *Forecast, publication string, rows []progress.Row, cause progress.RecoveryCause) {
+	bounded, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	predicting := config{Config: c.Config, forecast: forecast}
+	err := predicting.checkDeleted(bounded, publication, rows, cause)
+	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
+		predicting.warn(uncheckedMessage, fmt.Errorf("that takes more than %s; the relay does it at startup, and exits with code 3 if it finds any", peekTimeout))
+		return
+	}
+	forecast.Refusal = err
 }
 
 // predictDistrust returns why a relay that acquired the slot now would start a recovery. The leader has already

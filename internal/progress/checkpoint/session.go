@@ -85,7 +85,8 @@ type Session struct {
 // config adds this package's queries to the shared configuration.
 type config struct {
 	progress.Config
-	dead *progress.DeadLetters // nil outside a Session
+	dead     *progress.DeadLetters // nil outside a Session
+	forecast *Forecast             // if set, it receives the warnings of a recovery instead of the log
 }
 
 func (c *config) store() progress.Store { return progress.StoreOf(&c.Config).Tracking(c.dead) }

@@ -75,6 +75,9 @@ func (n *notes) recovery(tables *source.Tables) {
 	if tables.Recovery == nil || tables.Problems != nil || n.verdict.About(source.AboutFailover) != nil {
 		return
 	}
+	for _, warning := range tables.Recovery.Warnings {
+		n.warnAbout(check, warning)
+	}
 	switch risk := tables.Recovery.Risk; {
 	case risk == nil:
 		n.ok(check, "delivery survives a failover: -slot.recover would send the missing events from the table")
