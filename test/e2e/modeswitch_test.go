@@ -150,6 +150,9 @@ func TestUnusedSlotStaysReported(t *testing.T) {
 	for range 2 { // after the switch, and after a restart
 		p := r.stream(t, pollingMode)
 		p.Await(t, 0, "unused replication slot retains WAL")
+		if log := p.Stderr(); !strings.Contains(log, "Dropping a slot loses the unsent events") {
+			t.Errorf("the advice to drop the slot does not say what that loses:\n%s", log)
+		}
 		awaitBody(t, p, "/metrics", `outbox_relay_slot_retained_bytes\{.*\} [1-9]`)
 		p.AwaitReady(t)
 		if status := p.Get(t, "/status"); strings.Contains(status, "_lsn") || !strings.Contains(status, "unused_slot") {

@@ -192,6 +192,17 @@ func TestFirstShardCreatesAllSlotsButNeverRecreatesOne(t *testing.T) {
 	}
 }
 
+const lossWarning = "Dropping a slot loses the unsent events"
+
+// A slot that is older than its publication cannot be read, so the first step replaces it.
+func TestMigrationFromShardsWarnsBeforeReplacingSlot(t *testing.T) {
+	t.Parallel()
+	d, next := newDeployment(t), current(t)
+	d.stop(t, d.startShards(t, next, 2)...)
+	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot)
+	d.relay(t, next).MustEnd(t, exitIntervention, "Step 1 of 3", "pg_drop_replication_slot", lossWarning)
+}
+
 func TestAdviceForShardsWithoutPublications(t *testing.T) {
 	t.Parallel()
 	d, next := newDeployment(t), current(t)
@@ -200,7 +211,7 @@ func TestAdviceForShardsWithoutPublications(t *testing.T) {
 
 	d.Exec(t, `DROP PUBLICATION outbox_relay_1_of_2`)
 	d.writeEvents(t)
-	d.relay(t, next, shardArgs(1, 2)...).MustEnd(t, exitConfiguration, "when_needed, which resends")
+	d.relay(t, next, shardArgs(1, 2)...).MustEnd(t, exitConfiguration, "when_needed, which resends", lossWarning)
 	d.followAdvice(t, exitConfiguration, "have no publication", shardArgs(1, 2)...)
 	d.Exec(t, `SELECT pg_drop_replication_slot($1)`, d.slot+"_1_of_2")
 	d.relay(t, next, shardArgs(1, 2, "-snapshot.mode=when_needed")...).Streaming(t)
