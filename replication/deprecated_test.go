@@ -6,7 +6,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-//nolint:staticcheck // It covers the deprecated API.
 func TestShardName(t *testing.T) {
 	t.Parallel()
 	if got, want := replication.ShardName("outbox_relay", 1, 3), "outbox_relay_1_of_3"; got != want {
@@ -14,7 +13,6 @@ func TestShardName(t *testing.T) {
 	}
 }
 
-//nolint:staticcheck // It covers the deprecated API.
 func TestParseShardFilter(t *testing.T) {
 	t.Parallel()
 	const (

@@ -6,7 +6,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
-//nolint:staticcheck // It covers the deprecated API.
 func TestInspectDescribesTopics(t *testing.T) {
 	t.Parallel()
 	const (

@@ -40,7 +40,7 @@ func projectPooler(t *testing.T, server string) string {
 }
 
 func forwardWithoutProject(t *testing.T, client net.Conn, server string) {
-	defer client.Close()
+	defer client.Close() //nolint:errcheck // the test has ended for this client
 	message, _ := pgproto3.NewBackend(client, client).ReceiveStartupMessage()
 	startup, ok := message.(*pgproto3.StartupMessage)
 	if !ok {
