@@ -28,6 +28,7 @@ const (
 type Claim struct {
 	// All also takes the rows that have an owner.
 	All       bool
+	Discard   bool // starts a new checkpoint, as without slot recovery
 	Migrated  bool
 	WalSender int32 // the process that holds the slot for this stream
 	Limit     pglogrepl.LSN
@@ -39,7 +40,7 @@ func (s Store) Claim(ctx context.Context, conn *pgx.Conn, c Claim) (rows int64, 
 	sql, limit := ownSQL, c.Limit.String()
 	if c.Migrated {
 		sql += `, slot_seen = ` + replication.Literal(limit)
-		if s.Recover {
+		if s.Recover && !c.Discard {
 			sql += keepCheckpointSQL
 		} else {
 			sql += discardCheckpointSQL

@@ -65,6 +65,8 @@ type Memory struct {
 	Proven      bool                 // the server that this session reads has that in its past
 	HadSlot     bool                 // a start had nothing to refuse, and there was a slot
 	Snapshotted bool                 // it has relayed a snapshot, of which Always takes one
+
+	unchecked pglogrepl.LSN // see noteUnchecked
 }
 
 // Decide chooses the next step. It asks nobody and reads no clock.

@@ -41,16 +41,17 @@ type Facts struct {
 	LockMine    bool
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
 
-	record     progress.SlotRecord  // read only by a Session
-	peers      progress.Peers       // read only by a Session, and only if the slot is missing
-	scope      *dbstate.Publication // Publication with its tables
-	restored   bool                 // an outbox has rows and was set up for this relay; read only by a Session
-	numbered   bool                 // a snapshot sorts every outbox by its position; Watch does not read it
-	withSchema []string             // see dbstate.WithSchema; read only if no table is chosen
-	shards     shardFacts
-	except     exceptClause
-	failover   failoverFacts
-	replay     replayFacts
+	record       progress.SlotRecord  // read only by a Session
+	recordLocked bool                 // so record says nothing
+	peers        progress.Peers       // read only by a Session, and only if the slot is missing
+	scope        *dbstate.Publication // Publication with its tables
+	restored     bool                 // an outbox has rows and was set up for this relay; read only by a Session
+	numbered     bool                 // a snapshot sorts every outbox by its position; Watch does not read it
+	withSchema   []string             // see dbstate.WithSchema; read only if no table is chosen
+	shards       shardFacts
+	except       exceptClause
+	failover     failoverFacts
+	replay       replayFacts
 }
 
 // Role is what the relay logs in as.

@@ -12,7 +12,7 @@ import (
 
 // readRecord must follow the reading of the slot. A failed query must not count as an empty record, which would
 // make a replaced slot look intact. The one exception is a locked progress table: an existing slot is then
-// streamed, and the relay logs that it is unprotected.
+// streamed, and its position is judged once the table is free.
 func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	if s.cfg.Progress == (replication.Name{}) || f.Standby {
 		return nil
@@ -22,6 +22,7 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	f.record, err = s.cfg.store().LoadSlotRecord(ctx, s.sql)
 	switch {
 	case f.Slot != nil && pgsession.IsLockTimeout(err):
+		f.recordLocked = true
 		return nil
 	case err != nil:
 		return err
@@ -29,4 +30,20 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 		return s.readPeers(ctx, f)
 	}
 	return s.cfg.store().ReadFailover(ctx, s.sql, &f.record, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(s.history))
+}
+
+// noteUnchecked remembers the position from which a stream begins while the record is locked. Later sessions trust what
+// this process has confirmed, so they would not notice that the slot was moved before that.
+func (m *Memory) noteUnchecked(f *Facts, at pglogrepl.LSN) {
+	switch {
+	case !f.recordLocked:
+		m.unchecked = 0
+	case m.unchecked == 0 && !m.confirmed(f, at):
+		m.unchecked = at
+	}
+}
+
+// confirmed reports that this process has confirmed a position on the same server.
+func (m *Memory) confirmed(f *Facts, at pglogrepl.LSN) bool {
+	return f.sameServer(m.Position) && at <= m.Position.Confirmed
 }

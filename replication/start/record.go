@@ -31,11 +31,11 @@ func (j *judge) heldByOther() bool { return j.Slot.Active && j.Slot.ActivePID !=
 
 // beyondLimit reports that no relay has confirmed the slot's position. A relay that cannot store its limit confirms beyond it.
 func (j *judge) beyondLimit() bool {
-	at, last := pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.memory.Position
-	if !j.record.Writable || j.History.SystemID == "" || (j.sameServer(last) && at <= last.Confirmed) {
-		return false
+	at := pglogrepl.LSN(j.Slot.ConfirmedFlushLSN)
+	if j.memory.confirmed(j.Facts, at) {
+		at = j.memory.unchecked
 	}
-	return j.record.Exceeded(at, progress.HistoryOf(j.History))
+	return at != 0 && j.record.Writable && j.History.SystemID != "" && j.record.Exceeded(at, progress.HistoryOf(j.History))
 }
 
 // keepsMovedSlot reports that a snapshot must send the rows that the slot has skipped, and the slot then its own events.

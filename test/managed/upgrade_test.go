@@ -22,19 +22,26 @@ func TestUpgradeOnAurora(t *testing.T) {
 	if step == nil {
 		t.Fatalf("the upgrade page has no step for Aurora: %v", err)
 	}
-	for name, followsPage := range map[string]bool{"by the page": true, "without the step": false} {
+	for name, test := range map[string]struct{ followsPage, cleansUp bool }{
+		"by the page":                  {followsPage: true},
+		"without the step":             {},
+		"without the step, cleaned up": {cleansUp: true}, // a recovery from the first start is impossible then
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := deployment.Recommended(t, deployment.Config{FakeKafka: true, Rejects: pgtest.AuroraRejects})
 			old := proctest.Launch(t, procs.Config{Path: release.Relay(t, release.Eighth), Dir: d.Dir, Args: []string{"-config", "outbox.conf"}})
 			old.Await(t, 0, "slot recovery would fail if the slot were lost")
 			d.StartWriting()
-			d.StopWriting()
 			d.Judge()
 			old.Kill(t)
 			d.Await(`SELECT NOT active FROM pg_replication_slots`)
+			if test.cleansUp {
+				d.Exec(`DELETE FROM outbox`)
+			}
 			d.StartWriting()
-			if followsPage {
+			d.MustShell("outbox-relay -config outbox.conf -check")
+			if test.followsPage {
 				d.Exec(step[1])
 				once := d.Relay(step[2]).Streaming(t)
 				d.AwaitDelivery()
@@ -43,7 +50,7 @@ func TestUpgradeOnAurora(t *testing.T) {
 
 			relay := d.Relay().Streaming(t)
 			d.Await(`SELECT mode = 'replication' AND done > 0 AND checkpoint_at IS NOT NULL FROM outbox_relay`)
-			if report := d.RequireDelivered(); followsPage {
+			if report := d.RequireDelivered(); test.followsPage || test.cleansUp {
 				if err := report.ExactlyOnce(); err != nil {
 					t.Error(err)
 				}

@@ -61,3 +61,21 @@ func TestSlotReplacedBeforeFirstCheckpointIsNoticed(t *testing.T) {
 	r.relay = r.Relay()
 	r.requireRefusal(replacedMessage)
 }
+
+// The relay streams while it cannot read its limit. What it confirms meanwhile must not excuse the slot afterwards.
+func TestSlotReplacedBehindLockedProgressTableIsNoticed(t *testing.T) {
+	t.Parallel()
+	r := withoutPosition(t)
+	r.SetUp("-slot.create")
+	r.relay = r.Relay("-slot.create").Streaming(t)
+	r.stopRelay()
+	r.replaceSlot()
+	lock := r.Connect()
+	_, err := lock.Exec(r.Context(), `BEGIN; LOCK outbox_relay`)
+	r.must(err)
+	r.relay = r.Relay().Streaming(t)
+	r.Exec(r.InsertSQL())
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
+	r.must(lock.Close(r.Context()))
+	r.requireRefusal(replacedMessage)
+}

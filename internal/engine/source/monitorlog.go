@@ -1,9 +1,6 @@
 package source
 
 import (
-	"errors"
-
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
@@ -24,11 +21,10 @@ func newMonitorLog(log zerolog.Logger, failed, recovered string) *monitorLog {
 // observe warns if the server has rejected the query. A lock passes by itself, and a lost connection has
 // its own warning and alert, so those are only details.
 func (l *monitorLog) observe(err error) {
-	pg, fromServer := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case err == nil:
 		l.rejected.Recovered()
-	case fromServer && pg.SeverityUnlocalized == "ERROR" && !pgsession.IsLockTimeout(err):
+	case pgsession.IsRejected(err):
 		l.rejected.Failed(err)
 	default:
 		l.log.Debug().Err(err).Msg(l.failed)

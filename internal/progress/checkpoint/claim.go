@@ -2,12 +2,15 @@ package checkpoint
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
 // load reads the progress rows of the tables that exist, which must all be in replication mode.
@@ -74,15 +77,30 @@ func (s *Session) claim(ctx context.Context, rows []progress.Row) error {
 // claimAgain repeats a claim that the server has rejected.
 func (s *Session) claimAgain(ctx context.Context) error {
 	rows, err := s.load(ctx)
+	if err == nil && !s.cfg.Recover && pgsession.IsLockTimeout(s.storeErr) {
+		err = s.requireWithinLimit(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	return s.claim(ctx, rows)
 }
 
+// requireWithinLimit is for a stream that may have started while the limit was locked. A claim would overwrite the
+// evidence that the slot was moved before that, so the session ends instead, and the next one judges the slot.
+func (s *Session) requireWithinLimit(ctx context.Context) error {
+	ctx, cancel := pinnedsql.Bound(ctx)
+	defer cancel()
+	record, err := s.cfg.store().LoadSlotRecord(ctx, s.link.conn)
+	if start := s.stream.Start.Confirmed; err == nil && start > s.stream.Remembered && record.Beyond(start) {
+		return pinnedsql.Changed(errors.New("the progress table is no longer locked, and the slot must be checked against it"))
+	}
+	return err
+}
+
 // own acquires all rows, or those without an owner.
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
-	claim := progress.Claim{All: all, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
+	claim := progress.Claim{All: all, Discard: all && s.discards, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
 	// If this stream ends early, the next one must find the same rows for its filter.
 	filtered := s.filter.tablesAfter(s.ledger.confirmed())
 	inUse := slices.AppendSeq(filtered, maps.Keys(s.tables))

@@ -70,6 +70,7 @@ type Session struct {
 	recovering   bool        // the rows were switched to polling
 	migrated     bool        // the progress table has the optional columns
 	checkpointed bool        // a row has a checkpoint, even if its table was dropped
+	discards     bool        // the next claim discards the checkpoint
 	tidyLater    bool        // the last Tidy left rows alone for the filter
 	limit        pglogrepl.LSN
 	wroteAt      time.Time

@@ -49,7 +49,7 @@ func (c *config) dropUnusableSlot(ctx context.Context, conn *pgx.Conn) error {
 
 // checkSlot starts a recovery if the slot that the stream reads may lack events. The comparison
 // would find those too, but only after newer events were sent.
-func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
+func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) (err error) {
 	bounded, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	record, err := s.cfg.store().LoadSlotRecord(bounded, s.link.conn)
@@ -60,9 +60,15 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	if pglogrepl.LSN(slot.ConfirmedFlushLSN) <= s.stream.Remembered { // this process confirmed it
 		slot.ConfirmedFlushLSN = 0
 	}
+	moved := record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN))
+	defer func() {
+		if moved && pgsession.IsRejected(err) { // Session.tolerate streams on, and logs this
+			err = fmt.Errorf("the slot is beyond the stored limit, so events may be missing until a recovery can start: %w", err)
+		}
+	}()
 	var cause progress.RecoveryCause
 	err = s.transact(ctx, func(ctx context.Context) (err error) {
-		cause, err = s.cfg.distrust(ctx, s.link.conn, rows, s.trackable(rows), &slot, record.Beyond(pglogrepl.LSN(slot.ConfirmedFlushLSN)))
+		cause, err = s.cfg.distrust(ctx, s.link.conn, rows, s.trackable(rows), &slot, moved)
 		return err
 	})
 	if err != nil || cause == "" {
@@ -71,6 +77,10 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) error {
 	err = s.startRecovery(ctx, rows, cause)
 	bounded, cancel = pinnedsql.Bound(ctx) // reading the slot may have taken long
 	defer cancel()
+	if s.discards = neverStored(bounded, s.link.conn, rows, cause, err); s.discards {
+		s.cfg.Log.Warn().Msg(neverStoredMessage)
+		return nil
+	}
 	if s.setupErr != nil && lacksPrivilege(cause, err) && s.cfg.store().CheckWritable(bounded, s.link.conn) == nil {
 		return fmt.Errorf("cannot recover the events that the replication slot has skipped: %w", s.setupErr)
 	}
