@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -117,12 +118,23 @@ func (w *watch) failed(err error) Sample {
 	return Sample{At: time.Now(), Err: fmt.Errorf("monitor slot %q: %w", w.cfg.Slot, err)}
 }
 
+// watchedFacts are streamFacts, but the slots, which come last, are read with the walsender's wait event.
+var watchedFacts = slices.Insert(slices.Clone(streamFacts), len(streamFacts)-1, (*Facts).becomeLoginRole)
+
+func (f *Facts) becomeLoginRole(ctx context.Context, conn *pgx.Conn, _ *Config) error {
+	if f.Role.Name == conn.Config().User {
+		return nil
+	}
+	_, err := conn.Exec(ctx, "SELECT "+pgsession.AsLoginRoleSQL)
+	return err
+}
+
 // sample drops the connection on an error.
 func (w *watch) sample(ctx context.Context) Sample {
 	s := Sample{At: time.Now()}
 	var stalled error
 	err := w.conn.Do(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
-		s.Facts, err = readFacts(ctx, conn, w.cfg, pgsession.NoTimeout, streamFacts...)
+		s.Facts, err = readFacts(ctx, conn, w.cfg, pgsession.NoTimeout, watchedFacts...)
 		if err == nil && s.Facts.Settings["synchronous_standby_names"] != "" {
 			stalled, err = visibility.Stalled(ctx, conn)
 		}

@@ -220,7 +220,9 @@ func TestUnusableWALPositionIsNotReportedAsBehind(t *testing.T) {
 	t.Parallel()
 	d := besideOtherTable(t)
 	d.Exec(`ALTER FUNCTION pg_current_wal_lsn RENAME TO true_wal_lsn;
-		CREATE FUNCTION pg_catalog.pg_current_wal_lsn() RETURNS pg_lsn LANGUAGE sql AS 'SELECT true_wal_lsn() + 1000000'`)
+		CREATE FUNCTION pg_catalog.pg_current_wal_lsn() RETURNS pg_lsn LANGUAGE sql AS 'SELECT true_wal_lsn() + 1000000';
+		CREATE ROLE relays REPLICATION ROLE outbox_relay; GRANT ALL ON ALL TABLES IN SCHEMA public TO relays;
+		GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO relays; ALTER ROLE outbox_relay SET role = relays`) // this hides the walsender
 	relay := d.Relay(shortMaxAge).Listening(t)
 	d.Await(senderIdleSQL)
 	requireNotBehind(t, relay, "with positions that the stream never reaches", nil)

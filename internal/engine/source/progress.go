@@ -79,10 +79,12 @@ type backlogMeter struct {
 	progressMeter
 	initialEvents uint64
 	peakBytes     int64 // 0 while there is no backlog
+	nearEnd       bool  // the last sample found little unread WAL
 }
 
 // sample records the unread WAL and the number of events acknowledged so far. waiting reports that WAL of an
-// earlier sample is still unread. That may be only a few bytes while the server replays a large transaction.
+// earlier sample is still unread. Only a few bytes are unread while the server replays a large transaction, so
+// it takes the next sample to tell that from the end of the backlog.
 func (b *backlogMeter) sample(now time.Time, unread int64, events uint64, waiting bool) {
 	if b.peakBytes == 0 {
 		if unread < backlogStartBytes {
@@ -95,8 +97,10 @@ func (b *backlogMeter) sample(now time.Time, unread int64, events uint64, waitin
 	advanced := events > b.Events
 	b.peakBytes, b.BytesLeft = max(b.peakBytes, unread), unread
 	b.update(now, events, 1-float64(unread)/float64(b.peakBytes))
+	wasNearEnd := b.nearEnd
+	b.nearEnd = unread < backlogEndBytes
 	switch {
-	case unread < backlogEndBytes && !waiting:
+	case unread == 0 || (wasNearEnd && b.nearEnd && !waiting):
 		if now.Sub(b.Since) >= minLoggedBacklog {
 			b.logNow(now, "caught up")
 		}

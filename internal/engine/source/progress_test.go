@@ -31,8 +31,10 @@ func TestBacklogProgressIsPublishedAndLogged(t *testing.T) {
 	if diff := cmp.Diff(want, *b.board.read().progress, cmp.Comparer(func(a, b float64) bool { return a-b < 1e-6 && b-a < 1e-6 })); diff != "" {
 		t.Error(diff)
 	}
-	if b.sample(now, 1<<20, events, true); b.board.read().progress == nil || strings.Contains(out.String(), "caught up") {
-		t.Error("the backlog has ended while the server replays a transaction")
+	for _, waiting := range []bool{false, true} { // the first sample after a large commit cannot know that it will wait
+		if b.sample(now, 1<<20, events, waiting); b.board.read().progress == nil || strings.Contains(out.String(), "caught up") {
+			t.Error("the backlog has ended while the server replays a transaction")
+		}
 	}
 	sample(1<<20, 5000)
 	if b.board.read().progress != nil {
