@@ -101,6 +101,12 @@ const (
 	busyGap = pulseInterval / 2
 	// pulseMemory is how many transactions tell how often they come.
 	pulseMemory = 32
+
+	// keepaliveRest is the least time between two reads of a stream that brings only keepalives. The walsender
+	// sends one after nearly every commit in the server, even of other databases.
+	keepaliveRest = 2200 * time.Microsecond
+	// restAfter is how many keepalives must follow each other closely. A server without other work sends one after each event.
+	restAfter = 3
 )
 
 // pulse spares the reader of a live stream from waking up for each transaction when many come.
@@ -108,10 +114,25 @@ const (
 type pulse struct {
 	rush time.Duration // by how much commits followed each other faster than busyGap, lately
 	last time.Time
+
+	keepalives    int // in the current series, which has no change and no long gap
+	lastKeepalive time.Time
 }
+
+// keepalive is told when the server sent one.
+func (p *pulse) keepalive(sent time.Time) {
+	if sent.Sub(p.lastKeepalive) > 2*keepaliveRest { // a rest would save few reads
+		p.keepalives = 0
+	}
+	p.keepalives, p.lastKeepalive = p.keepalives+1, sent
+}
+
+// onlyKeepalives reports that the server is busy with transactions that have no events.
+func (p *pulse) onlyKeepalives() bool { return p.keepalives >= restAfter }
 
 // note is told when the transaction at hand was committed, once or more often.
 func (p *pulse) note(commit time.Time) {
+	p.keepalives = 0
 	if commit.Equal(p.last) {
 		return
 	}
@@ -122,8 +143,11 @@ func (p *pulse) note(commit time.Time) {
 
 // rest tells how long to wait before the next read. The last one was at read.
 func (p *pulse) rest(now, read time.Time) time.Duration {
-	if p.rush <= 0 {
-		return 0
+	switch {
+	case p.onlyKeepalives():
+		return keepaliveRest - now.Sub(read)
+	case p.rush > 0:
+		return pulseInterval - now.Sub(read)
 	}
-	return pulseInterval - now.Sub(read)
+	return 0
 }

@@ -90,3 +90,33 @@ func TestManySmallTransactionsAreReadTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepalivesOfABusyServerAreReadTogether(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		every    time.Duration // a commit in the server, each followed by a keepalive
+		perEvent int           // commits
+		rests    bool
+	}{
+		"few events in a busy server": {500 * time.Microsecond, 100, true},
+		"only events":                 {2 * time.Millisecond, 1, false},
+		"little other work":           {20 * time.Millisecond, 100, false},
+	} {
+		var p pulse
+		now, rested := time.Unix(1, 0), time.Duration(0)
+		for i := range 200 {
+			now = now.Add(tt.every)
+			if i%tt.perEvent == 0 {
+				p.note(now)
+				if rest := p.rest(now, now); rest > 0 {
+					t.Errorf("%s: the reader rests for %v in the middle of an event", name, rest)
+				}
+			}
+			p.keepalive(now)
+			rested = max(rested, p.rest(now, now))
+		}
+		if rests := rested > 0; rests != tt.rests || rested > keepaliveRest {
+			t.Errorf("%s: the reader rests for %v", name, rested)
+		}
+	}
+}
