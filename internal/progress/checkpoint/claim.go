@@ -101,6 +101,7 @@ func (s *Session) requireWithinLimit(ctx context.Context) error {
 // own acquires all rows, or those without an owner.
 func (s *Session) own(ctx context.Context, all bool) (rows int64, err error) {
 	claim := progress.Claim{All: all, Discard: all && s.discards, Migrated: s.migrated, WalSender: s.stream.Slot.ActivePID, Limit: max(s.limit, s.stream.Start.Confirmed)}
+	s.limitRow = 0
 	// If this stream ends early, the next one must find the same rows for its filter.
 	filtered := s.filter.tablesAfter(s.ledger.confirmed())
 	inUse := slices.AppendSeq(filtered, maps.Keys(s.tables))

@@ -49,6 +49,7 @@ type database interface {
 // update is one write to the progress table.
 type update struct {
 	acked       pglogrepl.LSN // the limit to store
+	limitRow    uint32        // see progress.Store.SaveCheckpoints
 	migrated    bool          // there is a column for it
 	last        bool          // the relay is stopping
 	doubts      map[*progress.StoredRow]string
@@ -132,14 +133,9 @@ func (c *connection) dropped(ctx context.Context, table uint32) (bool, error) {
 func (c *connection) store(ctx context.Context, u update) (raised progress.Raised, _ error) {
 	store := c.config.store()
 	err := c.transact(ctx, lockTimeout, func(ctx context.Context) (err error) {
-		// The limit comes first, because it can tell only then that the server is idle.
-		if u.migrated {
-			raised, err = store.RaiseLimit(ctx, c.conn, u.acked)
-		} else {
+		if !u.migrated { // so there is no checkpoint either
 			raised.Limit = unlimited
 			raised.Barrier, err = store.Touch(ctx, c.conn)
-		}
-		if err != nil {
 			return err
 		}
 		for row, doubt := range u.doubts {
@@ -147,7 +143,7 @@ func (c *connection) store(ctx context.Context, u update) (raised progress.Raise
 				return err
 			}
 		}
-		if err := store.SaveCheckpoints(ctx, c.conn, u.checkpoints); err != nil || !u.last || !u.migrated {
+		if raised, err = store.SaveCheckpoints(ctx, c.conn, u.checkpoints, u.acked, u.limitRow); err != nil || !u.last {
 			return err
 		}
 		return store.Stopped(ctx, c.conn)

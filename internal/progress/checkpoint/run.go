@@ -13,7 +13,7 @@ import (
 
 const (
 	// stepEvery is how often acknowledged rows are stored. It bounds the duplicates after a crash.
-	stepEvery = 250 * time.Millisecond
+	stepEvery = 500 * time.Millisecond
 	// maxStepEvery applies when so many tables are active that a step takes long.
 	maxStepEvery = 700 * time.Millisecond
 	// roundEvery is how often the tables are compared with the stream.

@@ -73,6 +73,7 @@ type Session struct {
 	discards     bool        // the next claim discards the checkpoint
 	tidyLater    bool        // the last Tidy left rows alone for the filter
 	limit        pglogrepl.LSN
+	limitRow     uint32 // the table whose row holds the limit, or 0
 	wroteAt      time.Time
 	storeErr     error // why progress cannot be stored
 	retryAt      time.Time
