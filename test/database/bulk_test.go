@@ -85,7 +85,7 @@ func TestBulkJobMakesRelayNotReady(t *testing.T) {
 				}
 			}
 			run(`BEGIN; ` + bulkSQL)
-			d.Await(`SELECT sent_lsn >= $1::text::pg_lsn FROM pg_stat_replication`, deployment.Query[string](d, `SELECT pg_current_wal_flush_lsn()::text`))
+			d.Await(`SELECT count(*) > 0 FROM pg_stat_replication WHERE sent_lsn >= $1::text::pg_lsn`, deployment.Query[string](d, `SELECT pg_current_wal_flush_lsn()::text`))
 			leader.AwaitReady(t)
 			walsender, release := throttleWalsender(t, d)
 			run(`COMMIT; ` + d.InsertSQL())
