@@ -38,7 +38,6 @@ func TestNewUsersJourney(t *testing.T) {
 	j.standby.Stop(t)
 	j.stopPrograms()
 	j.Await(`SELECT NOT active FROM pg_replication_slots`)
-	j.MustShell("psql '" + j.url("outbox_relay") + "' -v ON_ERROR_STOP=1 <<'SQL'\n" + j.find(j.pending[0].text, `SELECT pg_drop.*`) + "\nSQL")
 	j.next()
 	j.Await(`SELECT to_regrole('outbox_relay') IS NULL`)
 }
