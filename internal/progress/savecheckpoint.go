@@ -12,9 +12,11 @@ import (
 
 // While any old snapshot is open, as during a dump, PostgreSQL keeps every version of a progress row, and each
 // statement visits all of them. So a checkpoint updates each row only once.
-var checkpointSQL = saveAllSkippedSQL + `, checkpoint_at = clock_timestamp(),
+//
+// Its limit has no margin for an idle server: the row may shrink, and what was left over could hide a skipped event.
+const checkpointSQL = saveAllSkippedSQL + `, checkpoint_at = clock_timestamp(),
 	start_position = least(start_position, nullif(w.done, '')::int8, (coalesce(nullif(w.state, '')::jsonb, p.state) ->> 'acked_above')::int8),
-	slot_seen = CASE WHEN w.outbox = $13::oid THEN ` + limitSQL("$14") + ` ELSE slot_seen END`
+	slot_seen = CASE WHEN w.outbox = $13::oid THEN greatest(slot_seen, $14::text::pg_lsn) ELSE slot_seen END`
 
 const checkpointResultSQL = ` RETURNING w.outbox, coalesce(slot_seen, '0/0')::text, pg_current_wal_insert_lsn()::text`
 

@@ -23,20 +23,16 @@ type Raised struct {
 	Row uint32
 }
 
-// limitSQL returns the new limit of the row p, given the parameter with the acknowledged position.
-//
 // On an idle server, the limit includes this write's own WAL. Otherwise each write would
 // require the next. What is left of the margin is too small for an event and a new slot.
-func limitSQL(parameter string) string {
-	return fmt.Sprintf(`greatest(slot_seen, %[1]s, CASE WHEN pg_current_wal_insert_lsn() <= %[1]s + 40
-		THEN %[1]s + (pg_column_size(p.*) + 192) END)`, parameter+"::text::pg_lsn")
-}
+const limitSQL = `greatest(slot_seen, $2::text::pg_lsn, CASE WHEN pg_current_wal_insert_lsn() <= $2::text::pg_lsn + 40
+	THEN $2::text::pg_lsn + (pg_column_size(p.*) + 192) END)`
 
 // RaiseLimit stores a limit of at least acked in one of the owner's rows. The slot may be confirmed up to
 // it once the caller's transaction has committed. It returns ErrLeaseLost if the owner has no row.
 func (s Store) RaiseLimit(ctx context.Context, conn *pgx.Conn, acked pglogrepl.LSN) (r Raised, err error) {
 	table := s.Table.SQL()
-	sql := `UPDATE ` + table + ` p SET slot_seen = ` + limitSQL("$2") + `, lease_until = clock_timestamp()
+	sql := `UPDATE ` + table + ` p SET slot_seen = ` + limitSQL + `, lease_until = clock_timestamp()
 		WHERE owner = $1 AND (name, outbox) = (SELECT name, outbox FROM ` + table + ` WHERE ` + s.slotRowsSQL() + ` AND owner = $1 ORDER BY name DESC, outbox LIMIT 1)
 		RETURNING slot_seen::text, pg_current_wal_insert_lsn()::text, CASE WHEN name = $3 THEN outbox::oid ELSE 0 END`
 	err = conn.QueryRow(ctx, sql, pgsession.Mode(conn, sql), s.Owner, acked.String(), s.Relay).Scan(&r.Limit, &r.Barrier, &r.Row)
