@@ -243,7 +243,13 @@ func TestEachOfThreeBrokersFails(t *testing.T) {
 	must(t, cluster.Kill(2))
 	r.awaitCommits(t, p)
 	stopWriting()
-	r.requireExactlyOnce(t, p)
+	r.insert(t, 1)
+	r.awaitDelivery(t)
+	// A slow coordinator can commit after the request has timed out. The consumer then has every event, but a relay
+	// that is stopped before its next session cannot know that, and rightly exits with 4.
+	r.db.AwaitConfirmed(t, r.name, p.Done())
+	p.Stop(t)
+	must(t, r.judge(t, r.committed(t)).ExactlyOnce())
 }
 
 // awaitCommits waits for more commits than can have been in flight.
