@@ -49,7 +49,7 @@ func throttleWalsender(t *testing.T, d *deployment.Deployment) (pid int, release
 			t.Errorf("signal the walsender: %v", err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), deployment.Timeout)
 	var running sync.WaitGroup
 	signal(syscall.SIGSTOP)
 	running.Go(func() {
@@ -90,7 +90,7 @@ func TestBulkJobMakesRelayNotReady(t *testing.T) {
 			walsender, release := throttleWalsender(t, d)
 			run(`COMMIT; ` + d.InsertSQL())
 
-			leader.AwaitRed(t, patience, behindReason, "large transaction", "docs/runbook.md#bulk-jobs")
+			leader.AwaitRed(t, deployment.Timeout, behindReason, "large transaction", "docs/runbook.md#bulk-jobs")
 			leader.Await(t, 0, delayedMessage)
 			if status := leader.Get(t, "/status"); !strings.Contains(status, `"`+delayedMessage+`."`) {
 				t.Errorf("the status page's headline does not give the cause:\n%s", status)
@@ -159,7 +159,7 @@ func requireNotBehind(t *testing.T, relay *proctest.Relay, situation string, mea
 	t.Helper()
 	began := time.Now()
 	var first time.Time
-	wait.Until(t, patience, "two samples "+situation, func(context.Context) error {
+	wait.Until(t, deployment.Timeout, "two samples "+situation, func(context.Context) error {
 		if meanwhile != nil {
 			meanwhile()
 		}
@@ -240,7 +240,7 @@ func TestDecodingOnStandbyIsNotReportedAsBehind(t *testing.T) {
 	standby := standbyOf(t, server, map[string]string{"hot_standby_feedback": "on"})
 	r.dsn = strings.Replace(standby.DSN(r.db.Name), "postgres@", "relay@", 1) + "&target_session_attrs=standby"
 	relay := r.launch(t, "-slot.create", shortMaxAge).Listening(t)
-	wait.Until(t, patience, "the slot is created", func(ctx context.Context) error {
+	wait.Until(t, deployment.Timeout, "the slot is created", func(ctx context.Context) error {
 		r.db.Exec(t, `SELECT pg_log_standby_snapshot()`)
 		status, err := relay.Status(ctx)
 		if err == nil && status.State != "streaming" {
