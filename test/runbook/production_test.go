@@ -48,8 +48,7 @@ func newProduction(t *testing.T) *production {
 func (o *production) startPrograms() {
 	o.next()
 	o.relay.AwaitReady(o.t)
-	// A first start is ready while it still polls, and either relay could win the slot that it then creates.
-	o.Await(`SELECT count(*) > 0 FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid WHERE query LIKE 'START_REPLICATION%'`)
+	o.relay.AwaitSlot(o.t) // while it still polls, either relay could win the slot
 	o.standby = &proctest.Relay{Proc: o.startProgram(o.take())}
 	o.standby.Listening(o.t).Await(o.t, 0, "waiting for the replication slot")
 	o.pruner = o.startProgram(o.take())

@@ -175,6 +175,7 @@ func (o *production) requireSwapWaitsForDelivery(script string) {
 func (o *production) startRelays(command string) {
 	start := block{text: command + " -web.listen-address 127.0.0.1:0"}
 	o.startRelay(start)
+	o.relay.AwaitSlot(o.t)
 	o.standby = &proctest.Relay{Proc: o.startProgram(start)}
 	o.standby.Listening(o.t).Await(o.t, 0, "waiting for the replication slot")
 }

@@ -53,6 +53,16 @@ func (r *Relay) Streaming(t testing.TB) *Relay {
 	return r
 }
 
+// AwaitSlot waits until the relay streams from its slot. Streaming also returns for a relay that polls until it has a slot,
+// and that relay opens the slot once for a trial, so pg_replication_slots cannot tell either.
+func (r *Relay) AwaitSlot(t testing.TB) {
+	t.Helper()
+	fromSlot := procs.All(procs.Field("message", "streaming"), procs.Contains(`"confirmed_lsn"`))
+	if _, err := r.WaitLog(wait.Context(t, Patience), 0, fromSlot); err != nil {
+		t.Fatalf("wait for the stream from the slot: %v", err)
+	}
+}
+
 // Await waits for a message of the log, from line number mark on.
 func (r *Relay) Await(t testing.TB, mark int, message string) procs.Line {
 	t.Helper()
