@@ -23,8 +23,12 @@ func (r *rig) compact(cluster *kafkaserver.Cluster, topic string, records int, w
 			r.t.Fatal(err)
 		}
 	}
+	attempt, writeAt := 0, 1
 	wait.Until(r.t, deployment.Timeout, topic+" is compacted", func(ctx context.Context) error {
-		write()
+		if attempt++; attempt == writeAt { // steady writes would outrun a slow cleaner
+			write()
+			writeAt *= 2
+		}
 		reader, err := judge.NewConsumer(judge.ConsumerConfig{Brokers: cluster.Addrs(), Topics: []string{topic}})
 		if err != nil {
 			return err
