@@ -305,3 +305,16 @@ func TestRecoveryWithoutFreeSlotWarnsAboutDeletedRows(t *testing.T) {
 	r.awaitLog(warning.N, "slot recovery complete")
 	r.RequireDelivered()
 }
+
+// The limit leaves no connection for the check for deleted rows, besides those that a starting stream has.
+func TestRecoveryOfMovedSlotNeedsNoFurtherConnection(t *testing.T) {
+	t.Parallel()
+	r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true})
+	r.writeRow("skipped", 1)
+	r.Exec(advanceSlotSQL)
+	r.writeRow("waiting", 1)
+	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 3`)
+	r.restart()
+	r.awaitLog(0, startedMessage)
+	r.requireNewestLast()
+}

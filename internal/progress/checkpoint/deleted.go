@@ -39,20 +39,14 @@ func (c *config) warn(message string, cause error) {
 //
 // If the server rejects the check, as for a slot that it cannot decode, the recovery is the only way to deliver
 // anything. It then starts with a warning.
-func (c *config) checkDeleted(ctx context.Context, publication string, rows []progress.Row, cause progress.RecoveryCause) error {
+func (c *config) checkDeleted(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row, cause progress.RecoveryCause) error {
 	if publication == "" || !anyCheckpoint(rows) {
 		return nil
 	}
-	err := pgsession.WithConn(ctx, c.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		err := c.checkWaiting(ctx, conn, publication, rows, cause)
-		if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
-			c.warn(uncheckedMessage+"; slot recovery does not send such events", err)
-			return nil
-		}
-		return err
-	})
-	if _, disconnected := errors.AsType[*pgconn.PgError](err); disconnected { // wrapped, it would make Session.tolerate stream on
-		return pinnedsql.Changed(errors.New("check the replication slot for events whose rows were deleted: " + err.Error()))
+	err := c.checkWaiting(ctx, conn, publication, rows, cause)
+	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
+		c.warn(uncheckedMessage+"; slot recovery does not send such events", err)
+		return nil
 	}
 	return err
 }

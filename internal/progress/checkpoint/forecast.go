@@ -17,6 +17,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -99,12 +100,18 @@ func (c *config) predictDeleted(ctx context.Context, forecast *Forecast, publica
 	bounded, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	predicting := config{Config: c.Config, forecast: forecast}
-	err := predicting.checkDeleted(bounded, publication, rows, cause)
-	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
-		predicting.warn(uncheckedMessage, fmt.Errorf("that takes more than %s; the relay does it at startup, and exits with code 3 if it finds any", peekTimeout))
+	// The timeout closes the connection, so this cannot be the one that the rest of the forecast uses.
+	err := pgsession.WithConn(bounded, c.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return predicting.checkDeleted(ctx, conn, publication, rows, cause)
+	})
+	switch {
+	case err == nil || replication.ClassOf(err) == replication.Human || ctx.Err() != nil:
+		forecast.Refusal = err
 		return
+	case bounded.Err() != nil:
+		err = fmt.Errorf("that takes more than %s", peekTimeout)
 	}
-	forecast.Refusal = err
+	predicting.warn(uncheckedMessage, fmt.Errorf("%w; the relay does it at startup, and exits with code 3 if it finds any", err))
 }
 
 // predictDistrust returns why a relay that acquired the slot now would start a recovery. The leader has already
