@@ -47,7 +47,7 @@ func (j *judge) keepsMovedSlot() bool {
 func (j *judge) replacedSlot() error {
 	remedy := j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
 		"another program recreated, advanced or read the slot. If that was Debezium, it has sent those events: skip the recovery, "+
-		"and run only the last statement below. Otherwise events may be missing in Kafka; those that still wait in the slot are kept",
+		"and run only the last statement below. Otherwise events may be missing in Kafka; those that still wait in the slot are kept, as far as it can decode them",
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
 	remedy.Then += ". Only if nothing is missing, as after going back to Debezium, pg_upgrade or a rollback to an older release, accept the slot with " +
 		j.cfg.store().ForgetLimitSQL() + ";"

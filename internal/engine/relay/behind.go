@@ -3,9 +3,9 @@ package relay
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 )
 
@@ -19,9 +19,7 @@ const (
 // logWhileBehind logs once when WAL is overdue, and once when the relay is ready again. It only reports, because
 // a new connection would make PostgreSQL start its replay again. The returned function stops it and waits.
 func (r *Relay) logWhileBehind(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+	return background.Start(ctx, func(ctx context.Context) {
 		var behindAt time.Time // zero unless a delay is logged
 		for backoff.Sleep(ctx, behindInterval) == nil {
 			switch status := r.Status(); {
@@ -36,8 +34,4 @@ func (r *Relay) logWhileBehind(ctx context.Context) (stop func()) {
 			}
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }

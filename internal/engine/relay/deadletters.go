@@ -2,8 +2,8 @@ package relay
 
 import (
 	"context"
-	"sync"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/engine/deadwatch"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
@@ -20,13 +20,7 @@ func (r *Relay) newDeadLetterWatcher() *deadwatch.Watcher {
 }
 
 func (r *Relay) watchDeadLetters(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { r.openDead.Run(ctx) })
-	return func() {
-		cancel()
-		running.Wait()
-	}
+	return background.Start(ctx, r.openDead.Run)
 }
 
 // StoreDeadLetters opens the dead letters of a resend, which stores no progress that could include them.

@@ -2,9 +2,9 @@ package relay
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
@@ -63,18 +63,12 @@ func (r *Relay) startHandover(ctx context.Context) (stop func()) {
 		unsignalled: logging.NewRepeated(r.cfg.Log,
 			"cannot signal other relays through PostgreSQL, so a leader without Kafka would not be replaced", "signals to other relays work again"),
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+	return background.Start(ctx, func(ctx context.Context) {
 		defer h.signals.Close()
 		for backoff.Sleep(ctx, signalInterval) == nil {
 			h.step(ctx)
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 func (h *handover) step(ctx context.Context) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 )
 
 // stalledReader is a source that waits for a query, and so cannot renew its lease.
@@ -24,7 +26,7 @@ func TestSlowQueryIsNotLoggedAsUnreachableServer(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log bytes.Buffer
 				m := &Manager{cfg: Config{Log: zerolog.New(&log)}, board: &board{view: view{reader: stalledReader{}, contactAt: time.Now()}}}
-				stop := background(t.Context(), m.logContact)
+				stop := background.Start(t.Context(), m.logContact)
 				for range 5 {
 					<-time.After(sampleInterval)
 					m.board.update(func(v *view) { v.sampled(watcherErr) })

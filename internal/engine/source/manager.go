@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
@@ -47,6 +48,7 @@ type Manager struct {
 
 	effective Settings            // cfg.Settings, with recovery as the last inspection found it
 	previous  *checkpoint.Session // of the last stream
+	keptUntil pglogrepl.LSN       // see noteKeptSlot
 	warnedOff bool
 	opened    bool // a Source was opened, so startup is over
 

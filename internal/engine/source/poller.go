@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -70,7 +71,7 @@ func (p *poller) Run(ctx, stop context.Context, c Consumer) error {
 	}
 	c.Started(p.logFields)
 	if p.action != Poll {
-		defer background(stop, p.switchToReplication)()
+		defer background.Start(stop, p.switchToReplication)()
 	}
 	err := p.Source.Run(ctx, stop, recordedHandler{c.Handler, &p.recorded})
 	p.handedOver = stop.Err() == nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
@@ -36,10 +37,10 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 	if mode == polling.Polls {
 		task = m.watchTables
 	}
-	m.stopWatching = background(context.WithoutCancel(ctx), func(ctx context.Context) {
-		defer background(ctx, m.logContact)()
+	m.stopWatching = background.Start(context.WithoutCancel(ctx), func(ctx context.Context) {
+		defer background.Start(ctx, m.logContact)()
 		if first {
-			defer background(ctx, m.warnAboutTables)()
+			defer background.Start(ctx, m.warnAboutTables)()
 		}
 		task(ctx)
 	})
@@ -47,7 +48,7 @@ func (m *Manager) watch(ctx context.Context, mode polling.Mode) {
 
 func (m *Manager) watchTables(ctx context.Context) {
 	m.newTables.polling()
-	defer background(ctx, m.watchUnusedSlot)()
+	defer background.Start(ctx, m.watchUnusedSlot)()
 	tables := newMonitorLog(m.cfg.Log, "cannot measure the backlog in the outbox tables", "the backlog can be measured again")
 	stalls := newMonitorLog(m.cfg.Log, "cannot look for stalled commits", "stalled commits can be found again")
 	trackStalls := func(stall, err error) {

@@ -38,6 +38,12 @@ func UnreadableOrCoveredBy(other string) Ground {
 			AND s.database = current_database() AND s.plugin = 'pgoutput' AND NOT ` + dbstate.SlotLostSQL + `)`}
 }
 
+// UndecodableBefore holds for a slot that is still before a WAL position. The caller must have seen the slot fail to decode
+// the WAL before that position, and must have delivered the events that came first.
+func UndecodableBefore(position pglogrepl.LSN) Ground {
+	return Ground{condition: fmt.Sprintf("s.confirmed_flush_lsn < '%s'", position)}
+}
+
 // LossAccepted always holds. It is for slot.drop.on.stop, whose documented effect is that waiting events are lost.
 func LossAccepted() Ground { return Ground{condition: "true"} }
 

@@ -39,6 +39,7 @@ func TestDropKeepsTheOnlyCopyOfEvents(t *testing.T) {
 		{"the other slot is newer", older, slotguard.UnreadableOrCoveredBy(newer), all},
 		{"the other slot is missing", older, slotguard.UnreadableOrCoveredBy("missing"), all},
 		{"the other slot is itself", older, slotguard.UnreadableOrCoveredBy(older), all},
+		{"past the undecodable WAL", older, slotguard.UndecodableBefore(1), all},
 		{"a further condition fails", ahead, slotguard.UnreadableOrCoveredBy(older).And("s.active"), all},
 		{"ahead of the WAL", ahead, slotguard.Unreadable(), []string{"newer", "older"}},
 		{"the other slot is older", newer, slotguard.UnreadableOrCoveredBy(older), []string{"older"}},
