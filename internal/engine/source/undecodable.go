@@ -35,8 +35,8 @@ func (s *stream) dropUndecodable(ctx context.Context) error {
 		return err
 	}
 	slot := s.settings.Replication.Slot
-	s.report.log.Warn().Err(errors.New(slotguard.DropWarning)).Str("slot", slot).
-		Msg("the moved replication slot cannot decode rows that were written without its publication; replacing it")
+	s.report.log.Warn().Str("slot", slot).
+		Msg("replacing the moved replication slot, which cannot decode rows that were written without its publication. " + slotguard.DropWarning)
 	return s.settings.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		if err := slotguard.Drop(ctx, conn, slot, slotguard.UndecodableBefore(s.keptUntil)); err != nil {
 			return err
