@@ -15,7 +15,7 @@ import (
 // without ever claiming the progress rows, so their slot looks moved, and the checkpoint is that of the first start.
 // A recovery from there only costs duplicates. But if a cleanup job has made it impossible, stopping would end a deployment that has run.
 
-const neverStoredMessage = "no relay has stored its progress on this server, so the slot cannot be checked; " +
+const neverStoredMessage = "no relay has stored its progress since it began to stream from this server, so the slot cannot be checked; " +
 	"the relay continues from the slot with a new checkpoint, and -verify finds any skipped rows"
 
 // neverStored reports whether that explains why the recovery of a readable slot was refused.
