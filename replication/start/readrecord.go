@@ -34,12 +34,16 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 
 // noteUnchecked remembers the position from which a stream begins while the record is locked. Later sessions trust what
 // this process has confirmed, so they would not notice that the slot was moved before that.
-func (m *Memory) noteUnchecked(f *Facts, at pglogrepl.LSN) {
+func (s *Session) noteUnchecked(f *Facts, at pglogrepl.LSN) {
+	m := s.memory
 	switch {
 	case !f.recordLocked:
 		m.unchecked = 0
 	case m.unchecked == 0 && !m.confirmed(f, at):
 		m.unchecked = at
+	}
+	if report, ok := s.report.(progress.UncheckedReporter); ok {
+		report.Unchecked(m.unchecked)
 	}
 }
 

@@ -136,7 +136,11 @@ func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
 	if !created && !s.cfg.resends() && !s.judge(f).keepsMovedSlot() {
 		return nil
 	}
-	return s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(f.History))
+	err := s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(f.History))
+	if err == nil {
+		s.memory.unchecked = 0 // after a server crash, it can be beyond the accepted position
+	}
+	return err
 }
 
 func (s *Session) clearSnapshotRecord(ctx context.Context, conn *pgx.Conn) error {

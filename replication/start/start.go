@@ -370,7 +370,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	if last.Confirmed != 0 && at > max(last.Confirmed, f.record.Limit) {
 		s.report.SlotMoved(s.cfg.Slot, last.Confirmed, at)
 	}
-	s.memory.noteUnchecked(f, at)
+	s.noteUnchecked(f, at)
 	from.Confirmed = max(from.Confirmed, at)
 	s.Stream = s.link.Stream(s.sql, from, time.Duration(f.number("wal_sender_timeout"))*time.Millisecond, s.report.StandbyBehind)
 	return true, nil

@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
@@ -77,5 +78,29 @@ func TestSlotReplacedBehindLockedProgressTableIsNoticed(t *testing.T) {
 	r.Exec(r.InsertSQL())
 	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
 	r.must(lock.Close(r.Context()))
+	r.requireRefusal(replacedMessage)
+}
+
+// A standby decided long ago that it can use the progress table. The lock ends after its start has failed to read the limit,
+// and before its first write.
+func TestStandbyNoticesSlotThatWasReplacedBehindBriefLock(t *testing.T) {
+	t.Parallel()
+	r := withoutPosition(t)
+	r.SetUp("-slot.create")
+	r.relay = r.Relay("-slot.create").Streaming(t)
+	standby := r.Relay()
+	standby.Await(t, 0, "waiting for the replication slot")
+	standby.Send(t, syscall.SIGSTOP)
+	r.stopRelay()
+	r.replaceSlot()
+	lock := r.Connect()
+	_, err := lock.Exec(r.Context(), `BEGIN; LOCK outbox_relay`)
+	r.must(err)
+
+	standby.Send(t, syscall.SIGCONT)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots JOIN pg_stat_activity sender ON sender.pid = active_pid,
+		pg_stat_activity later WHERE later.backend_start > sender.query_start AND later.wait_event_type = 'Lock')`)
+	r.must(lock.Close(r.Context()))
+	r.relay = standby
 	r.requireRefusal(replacedMessage)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -35,12 +36,18 @@ type reporter struct {
 	leader       *start.Holder // nil unless this relay is a standby; used only by Open
 	standbySince time.Time
 	slotWasHeld  bool // at the latest look
+
+	unchecked pglogrepl.LSN // of the latest stream
 }
 
 var (
 	_ start.Reporter   = (*reporter)(nil)
 	_ polling.Reporter = leaseReporter{}
+
+	_ progress.UncheckedReporter = (*reporter)(nil)
 )
+
+func (r *reporter) Unchecked(position pglogrepl.LSN) { r.unchecked = position }
 
 func newReporter(cfg Config, board *board) *reporter {
 	log := cfg.Log

@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
@@ -53,10 +52,14 @@ func (s *Session) claim(ctx context.Context, rows []progress.Row) error {
 			return err
 		}
 	}
+	var err error
 	if s.cfg.Recover {
-		if err := s.checkSlot(ctx, rows); err != nil {
-			return err
-		}
+		err = s.checkSlot(ctx, rows)
+	} else {
+		err = s.requireWithinLimit(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	owned, err := s.own(ctx, true)
 	if err != nil {
@@ -77,22 +80,22 @@ func (s *Session) claim(ctx context.Context, rows []progress.Row) error {
 // claimAgain repeats a claim that the server has rejected.
 func (s *Session) claimAgain(ctx context.Context) error {
 	rows, err := s.load(ctx)
-	if err == nil && !s.cfg.Recover && pgsession.IsLockTimeout(s.storeErr) {
-		err = s.requireWithinLimit(ctx)
-	}
 	if err != nil {
 		return err
 	}
 	return s.claim(ctx, rows)
 }
 
-// requireWithinLimit is for a stream that may have started while the limit was locked. A claim would overwrite the
+// requireWithinLimit is for a stream that has started while the limit was locked. A claim would overwrite the
 // evidence that the slot was moved before that, so the session ends instead, and the next one judges the slot.
 func (s *Session) requireWithinLimit(ctx context.Context) error {
+	if s.stream.Unchecked == 0 {
+		return nil
+	}
 	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	record, err := s.cfg.store().LoadSlotRecord(ctx, s.link.conn)
-	if start := s.stream.Start.Confirmed; err == nil && start > s.stream.Remembered && record.Beyond(start) {
+	if err == nil && record.Beyond(s.stream.Unchecked) {
 		return pinnedsql.Changed(errors.New("the progress table is no longer locked, and the slot must be checked against it"))
 	}
 	return err

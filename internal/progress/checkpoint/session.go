@@ -39,6 +39,8 @@ type Stream struct {
 	Publication string
 	// Remembered is how far this process had read the same server's WAL before, or 0.
 	Remembered pglogrepl.LSN
+	// Unchecked is a position of the slot that has not been compared with the stored limit, or 0.
+	Unchecked pglogrepl.LSN
 	// Previous is the Session that read up to Remembered, if the server has proven that history.
 	Previous *Session
 	// Snapshotted reports that this process has sent the rows that predate the slot.
