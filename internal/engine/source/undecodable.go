@@ -17,10 +17,10 @@ import (
 // decode them. If it cannot, the relay delivers what it has read and drops the slot, so the next session takes another snapshot.
 
 // noteKeptSlot remembers where the WAL ended when a snapshot began for a slot that was already there. A slot that was
-// created for the snapshot has a marker.
+// created for the snapshot has a marker. Without room for a marker, the slot could not be replaced, so it must stay.
 func (m *Manager) noteKeptSlot(session *start.Session) {
-	if m.cfg.Replication.Snapshot == start.WhenNeeded && session.Facts.Marker == nil {
-		m.keptUntil = session.Facts.End
+	if f := session.Facts; m.cfg.Replication.Snapshot == start.WhenNeeded && f.Marker == nil && f.Slots.Used < f.Slots.Most {
+		m.keptUntil = f.End
 	}
 }
 
