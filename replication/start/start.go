@@ -127,6 +127,8 @@ type Session struct {
 	history  replication.Position // as the link's server has it
 	exported string               // the snapshot that the marker's creation has exported
 
+	writersEnded bool // see mustAwaitWriters
+
 	heartbeat *pgsession.Heartbeat // keeps the lock during a snapshot
 }
 
@@ -315,6 +317,10 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case CopyMarker:
 		return false, s.exec(ctx, "copy the snapshot's marker slot", `SELECT pg_catalog.pg_copy_logical_replication_slot($1::text::name, $2::text::name)`, MarkerName(s.cfg.Slot), s.cfg.Slot)
 	case ReadSnapshot:
+		if s.mustAwaitWriters(f) { // the facts are read again afterwards
+			err := s.awaitWriters(ctx, f)
+			return err != nil, err
+		}
 		return true, s.beginSnapshot(ctx, f)
 	case ProveHistory:
 		err := s.prove(ctx, f)

@@ -77,13 +77,19 @@ func (s *Session) makeMarker(ctx context.Context) (err error) {
 	return err
 }
 
+const (
+	defaultCreateTimeout = 90 * time.Second
+	// blockerInterval is how often the log names a transaction that delays the start.
+	blockerInterval = 2 * time.Second
+)
+
 // create makes a slot. The server waits for every transaction that is running and has
 // written.
 func (s *Session) create(ctx context.Context, name, options string) (at pglogrepl.LSN, exported string, err error) {
 	if err := s.forgetLimit(ctx); err != nil {
 		return 0, "", err
 	}
-	timeout := cmp.Or(s.cfg.CreateTimeout, 90*time.Second)
+	timeout := cmp.Or(s.cfg.CreateTimeout, defaultCreateTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	watched := make(chan struct{})
@@ -113,7 +119,7 @@ func (s *Session) create(ctx context.Context, name, options string) (at pglogrep
 // reportBlockers names who keeps the slot from being made, every few seconds,
 // until done is closed. Only ctx cancels a query, because that closes the connection, which a successful start still needs.
 func (s *Session) reportBlockers(ctx context.Context, done <-chan struct{}) {
-	ticker := time.NewTicker(2 * time.Second)
+	ticker := time.NewTicker(blockerInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -121,16 +127,23 @@ func (s *Session) reportBlockers(ctx context.Context, done <-chan struct{}) {
 			return
 		case <-ticker.C:
 		}
-		var pid int32
-		var application, state string
-		var seconds float64
-		// What cannot be found out is not worth failing for: the creation itself
-		// tells its own error.
-		err := s.sql.QueryRow(ctx, `SELECT pid, coalesce(application_name, ''), coalesce(state, ''), coalesce(extract(epoch FROM clock_timestamp() - xact_start), 0)::float8
-			FROM pg_catalog.pg_stat_activity WHERE backend_xid IS NOT NULL ORDER BY xact_start LIMIT 1`).Scan(&pid, &application, &state, &seconds)
-		if err == nil {
-			s.report.WaitingForTransaction(pid, application, state, time.Duration(seconds*float64(time.Second)).Round(time.Second))
-		}
+		s.reportBlocker(ctx, nil)
+	}
+}
+
+// reportBlocker names the oldest transaction that writes to one of the tables or, if there are none, to any.
+func (s *Session) reportBlocker(ctx context.Context, tables []uint32) {
+	var pid int32
+	var application, state string
+	var seconds float64
+	// What cannot be found out is not worth failing for: the creation itself
+	// tells its own error.
+	err := s.sql.QueryRow(ctx, `SELECT pid, coalesce(application_name, ''), coalesce(state, ''), coalesce(extract(epoch FROM clock_timestamp() - xact_start), 0)::float8
+		FROM pg_catalog.pg_stat_activity WHERE backend_xid IS NOT NULL
+			AND ($1::oid[] IS NULL OR pid IN (SELECT pid FROM pg_catalog.pg_locks WHERE relation = ANY ($1::oid[]) AND mode = 'RowExclusiveLock'))
+		ORDER BY xact_start LIMIT 1`, tables).Scan(&pid, &application, &state, &seconds)
+	if err == nil {
+		s.report.WaitingForTransaction(pid, application, state, time.Duration(seconds*float64(time.Second)).Round(time.Second))
 	}
 }
 

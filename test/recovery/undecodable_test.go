@@ -70,3 +70,33 @@ func TestWhenNeededKeepsSlotThatBecomesUndecodableLater(t *testing.T) {
 	r.relay.MustEnd(t, exitOperator, dropWarning)
 	r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
 }
+
+// The slot skips this row without an error, so the snapshot must wait for it, as that of a new slot would.
+func TestSnapshotOfMovedSlotWaitsForOpenWriter(t *testing.T) {
+	t.Parallel()
+	r := withMovedSlot(t, 0)
+	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	writer := r.Connect()
+	_, err := writer.Exec(r.Context(), `BEGIN; `+r.InsertSQL())
+	r.must(err)
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
+
+	r.relay = r.Relay("-snapshot.mode", "when_needed")
+	_, err = r.relay.WaitLog(r.Context(), 0, func(line string) bool {
+		return strings.Contains(line, "an open transaction") || strings.Contains(line, "snapshot complete")
+	})
+	r.must(err)
+	_, err = writer.Exec(r.Context(), `COMMIT`)
+	r.must(err)
+	r.requireNewestLast()
+}
+
+// A new slot and its marker need one slot more than the relay has.
+func TestUndecodableSlotIsKeptIfItCannotBeReplaced(t *testing.T) {
+	t.Parallel()
+	r := withMovedSlot(t, 0)
+	r.writeWithoutPublication()
+	r.Exec(`SELECT pg_create_physical_replication_slot('other_' || n) FROM generate_series(2, current_setting('max_replication_slots')::int) n`)
+	r.Relay("-snapshot.mode", "when_needed").MustEnd(t, exitOperator, dropWarning)
+	r.Await(`SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'outbox_relay'`)
+}

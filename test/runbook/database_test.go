@@ -61,7 +61,7 @@ func testEndLongTransaction(t *testing.T, s *section) {
 	pid := fmt.Sprint(conn.PgConn().PID())
 	second := o.Relay("-slot.name", "second", "-slot.create", "-slot.recover=false", "-transactional.id=",
 		"-route.topic.replacement", o.Topic("second")).Listening(t)
-	second.Await(t, 0, "replication slot creation is blocked by an open transaction")
+	second.Await(t, 0, "a new replication slot or a snapshot is blocked by an open transaction")
 
 	o.requireOutput(pid, "idle in transaction", "forgotten")
 	o.Exec(`ROLLBACK PREPARED 'forgotten'`)

@@ -151,7 +151,7 @@ func (r *reporter) WaitingForSlot(_ string, pid int32, application string) {
 
 func (r *reporter) WaitingForTransaction(pid int32, application, state string, age time.Duration) {
 	r.log.Warn().Int32("pid", pid).Str("application_name", application).Str("state", state).Stringer("age", age).
-		Msg("replication slot creation is blocked by an open transaction")
+		Msg("a new replication slot or a snapshot is blocked by an open transaction")
 }
 
 func (r *reporter) SlotMoved(slot string, from, to pglogrepl.LSN) {
