@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -23,6 +24,9 @@ type filter struct {
 	// outboxOf maps each partition to its outbox. Polling reads a partition's rows through the outbox, but the slot
 	// has them under the partition's OID if they were written without publish_via_partition_root.
 	outboxOf map[uint32]uint32
+	// replayed has the tables of which the stream has sent a row from before their positions started again. That row may
+	// be a duplicate, so the later ones must follow it, or its key would end on an old event.
+	replayed map[uint32]bool
 
 	rel *schema.Relation // of the last row
 	at  int              // index of the position column in rel, or -1
@@ -32,7 +36,7 @@ type filter struct {
 // the table outlived the switch, which checked its numbering. After a dump and restore, its OID may mean another table.
 // A position that its cursor has forgotten may be that of a deleted event, of which the slot has the only copy.
 func (f *filter) load(rows []progress.Row, systemID string) {
-	f.rows = make(map[uint32]*progress.Row, len(rows))
+	f.rows, f.replayed = make(map[uint32]*progress.Row, len(rows)), make(map[uint32]bool)
 	for _, row := range rows {
 		if !row.Dropped || row.State.Origin == (cursor.Origin{System: systemID, Table: row.OID}) && !row.MayHaveForgotten() {
 			f.rows[row.OID], f.until = &row, max(f.until, row.FilterUntil)
@@ -72,11 +76,26 @@ func (f *filter) position(rel *schema.Relation, values []schema.Datum) (position
 	return position, true
 }
 
-func (f *filter) polled(table uint32, position int64, commit pglogrepl.LSN) bool {
-	row := f.rows[table]
-	if row == nil {
-		row = f.rows[f.outboxOf[table]]
+// drops reports whether the stream leaves out a row. It must see the rows in the stream's order.
+func (f *filter) drops(table uint32, position int64, commit pglogrepl.LSN) bool {
+	row := f.rowOf(table)
+	if row == nil || f.replayed[row.OID] {
+		return false
 	}
+	polled := f.polled(table, position, commit)
+	if !polled && commit < row.State.Renumbered {
+		f.replayed[row.OID] = true
+	}
+	return polled
+}
+
+// rowOf returns the progress row of a table or partition, or nil.
+func (f *filter) rowOf(table uint32) *progress.Row {
+	return cmp.Or(f.rows[table], f.rows[f.outboxOf[table]])
+}
+
+func (f *filter) polled(table uint32, position int64, commit pglogrepl.LSN) bool {
+	row := f.rowOf(table)
 	if row == nil || commit >= row.FilterUntil || position < 1 { // later, positions may have been reused
 		return false
 	}

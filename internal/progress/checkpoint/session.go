@@ -202,7 +202,7 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 		return false, nil
 	}
 	position, numbered := s.filter.position(rel, values)
-	if numbered && s.filter.polled(rel.OID, position, commit) {
+	if numbered && s.filter.drops(rel.OID, position, commit) {
 		return true, nil
 	}
 	if err := s.checkOlderRows(rel.OID, position, commit); err != nil {
