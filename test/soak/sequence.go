@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -48,11 +49,27 @@ func setSequenceBack(ctx context.Context, r *round, f fault) error {
 }
 
 func resetEmptiedTable(ctx context.Context, r *round, _ fault) error {
-	return r.whenDrained(ctx, `DELETE FROM outbox`, `SELECT setval('`+sequence+`', 1, false)`)
+	return r.restartPositions(ctx, `DELETE FROM outbox`, `SELECT setval('`+sequence+`', 1, false)`)
 }
 
 func truncateAndRestart(ctx context.Context, r *round, _ fault) error {
-	return r.whenDrained(ctx, `TRUNCATE outbox RESTART IDENTITY`)
+	return r.restartPositions(ctx, `TRUNCATE outbox RESTART IDENTITY`)
+}
+
+// restartPositions runs statements that empty the outbox and restart its positions. Exactly-once delivery does not cover
+// polled rows that a slot replays after that, so a round with transactions leaves the table alone while its slot has such rows.
+func (r *round) restartPositions(ctx context.Context, statements ...string) error {
+	if !r.plan.transactional {
+		return r.whenDrained(ctx, statements...)
+	}
+	return r.whenDrained(ctx, `DO $$ BEGIN
+		IF to_regclass('outbox_relay') IS NOT NULL THEN
+			PERFORM FROM pg_replication_slots, outbox_relay p WHERE database = current_database()
+				AND (p.mode = 'polling' OR confirmed_flush_lsn < p.filter_until);
+			IF FOUND THEN RETURN; END IF;
+		END IF;
+		EXECUTE $sql$`+strings.Join(statements, "; ")+`$sql$;
+	END $$`)
 }
 
 // insertAt takes an aggregate type, a key, a version and a position.
