@@ -75,7 +75,10 @@ func (h *Handler) pauseAt(row unlistedRow) error {
 		}
 		select {
 		case <-h.feed.Stopping:
-			return Fatal(ErrStoppedWhilePaused)
+			// Otherwise only the next catalog query is missing, and the transaction's earlier events would be sent again.
+			if h.catalog.Paused() != nil {
+				return Fatal(ErrStoppedWhilePaused)
+			}
 		default:
 		}
 		if err := h.feed.Wait(h.catalog.changed, h); err != nil {
