@@ -10,7 +10,11 @@ import (
 func TestCheckpointWritesOneRowVersion(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
-	r.Await(`SELECT done > 0 AND checkpoint_at IS NOT NULL FROM outbox_relay`)
+	// A stream writes twice to find the row of the limit: at its start, and once it has passed the polled events.
+	r.Await(`SELECT confirmed_flush_lsn >= coalesce(filter_until, '0/0') FROM outbox_relay, pg_replication_slots`)
+	r.stopRelay()
+	r.restart()
+	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
 	r.Exec(`CREATE UNLOGGED TABLE audit.versions (writer xid8, at timestamptz);
 		CREATE FUNCTION audit.count() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
 			INSERT INTO audit.versions VALUES (pg_current_xact_id(), clock_timestamp());
