@@ -1,10 +1,15 @@
 package replication
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // The owner is told before each wait for the network, and only then, and what
@@ -73,12 +78,13 @@ func TestWirePausesWhileBehind(t *testing.T) {
 	defer here.Close()
 	w := newWire(here)
 	w.wait, w.behind = func() {}, true
-	written := make(chan error, 1)
+	sender, written := newWire(there), make(chan error, 1)
+	defer sender.Close()
 	go func() {
 		var err error
 		for range 100 {
 			if err == nil {
-				_, err = there.Write(make([]byte, 100))
+				_, err = sender.Write(make([]byte, 100))
 			}
 		}
 		written <- err
@@ -86,6 +92,13 @@ func TestWirePausesWhileBehind(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
+	// TCP may hold back the later messages until a delayed acknowledgement, which takes longer than the pause.
+	wait.Until(t, time.Minute, "the messages have arrived", func(context.Context) error {
+		if arrived := sender.acknowledged(); arrived < 10_000 {
+			return fmt.Errorf("%d bytes are acknowledged", arrived)
+		}
+		return nil
+	})
 	n, err := w.Read(make([]byte, 1<<20))
 	if err != nil || n != 10_000 {
 		t.Errorf("read %d bytes, %v; want the 100 messages of 100 in one piece", n, err)
