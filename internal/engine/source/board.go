@@ -108,5 +108,5 @@ func (v *view) unreceivedSince() time.Time {
 	if v.reader == nil {
 		return time.Time{}
 	}
-	return v.walMarks.unreceivedSince(v.reception())
+	return v.walMarks.unreceivedSince(time.Now(), v.reception())
 }

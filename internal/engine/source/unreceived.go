@@ -30,6 +30,9 @@ type walMark struct {
 	// position: the WAL can end in the middle of a record, and a managed service may count positions differently.
 	// But whatever the walsender sends after that time follows everything that it had to send before.
 	sentBy time.Time
+	// countsFrom is when an unreached mark starts to be evidence, or zero. One sample can find any walsender at work, so it
+	// takes a second one, and the time for a keepalive if that finds the walsender waiting.
+	countsFrom time.Time
 }
 
 func (m walMark) reachedBy(r reception) bool {
@@ -48,9 +51,13 @@ func (marks walMarks) with(now time.Time, end uint64, senderIdle bool, r recepti
 	if len(marks) >= maxWALMarks {
 		marks = marks.thinned()
 	}
-	latest := walMark{position: end, at: now}
+	latest, countsFrom := walMark{position: end, at: now}, now
 	if senderIdle {
-		latest.at = now.Add(keepaliveDelay)
+		countsFrom = now.Add(keepaliveDelay)
+		latest.at, latest.countsFrom = countsFrom, countsFrom
+	}
+	if last := len(marks) - 1; last >= 0 && marks[last].countsFrom.IsZero() {
+		marks[last].countsFrom = countsFrom
 	}
 	if !latest.reachedBy(r) {
 		marks = append(marks, latest)
@@ -73,9 +80,9 @@ func (marks walMarks) thinned() (kept walMarks) {
 
 // unreceivedSince returns the earliest time at which the server is known to have had WAL that the stream
 // still lacks. It is zero if there is none.
-func (marks walMarks) unreceivedSince(r reception) time.Time {
+func (marks walMarks) unreceivedSince(now time.Time, r reception) time.Time {
 	for _, m := range marks {
-		if !m.reachedBy(r) {
+		if !m.reachedBy(r) && !m.countsFrom.IsZero() && !now.Before(m.countsFrom) {
 			return m.at
 		}
 	}

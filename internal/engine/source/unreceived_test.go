@@ -21,13 +21,14 @@ func TestUnreceivedWALHasTheAgeOfItsFirstSample(t *testing.T) {
 	}{
 		"everything is received":           {[]sample{{100, true}, {100, true}}, reception{100, at(0)}, none},
 		"keepalives during a replay":       {[]sample{{200, false}, {300, false}}, reception{100, at(9)}, 0},
-		"a stream that moves, too slowly":  {[]sample{{200, false}, {300, false}}, reception{250, at(9)}, 5},
+		"a stream that moves, too slowly":  {[]sample{{200, false}, {300, false}, {400, false}}, reception{250, at(14)}, 5},
 		"the replay has ended":             {[]sample{{200, false}, {300, false}}, reception{300, at(9)}, none},
 		"the WAL ends inside a record":     {[]sample{{200, true}}, reception{100, at(1)}, none},
 		"positions are not comparable":     {[]sample{{9000, false}, {9100, true}}, reception{100, at(6)}, none},
-		"a replay follows an idle time":    {[]sample{{200, true}, {200, false}}, reception{100, at(9)}, 5},
+		"a replay follows an idle time":    {[]sample{{200, true}, {200, false}, {200, false}}, reception{100, at(14)}, 5},
 		"the network holds what was sent":  {[]sample{{200, false}, {200, true}}, reception{100, at(4)}, 0},
 		"the next keepalive is on its way": {[]sample{{200, true}}, reception{100, at(0)}, 2},
+		"one sample meets a busy sender":   {[]sample{{9000, false}}, reception{100, at(1)}, none},
 		"the server was restored":          {[]sample{{900, false}, {100, false}}, reception{100, at(9)}, none},
 	} {
 		var marks walMarks
@@ -38,9 +39,22 @@ func TestUnreceivedWALHasTheAgeOfItsFirstSample(t *testing.T) {
 		if test.want == none {
 			want = time.Time{}
 		}
-		if got := marks.unreceivedSince(test.now); !got.Equal(want) {
+		if got := marks.unreceivedSince(at(5*len(test.samples)-1), test.now); !got.Equal(want) {
 			t.Errorf("%s: unreceived since %v, want %v", name, got, want)
 		}
+	}
+}
+
+func TestWaitingWalsenderHasTimeForItsKeepalive(t *testing.T) {
+	t.Parallel()
+	began := time.Now()
+	second := began.Add(sampleInterval)
+	marks := walMarks{}.with(began, 9000, false, reception{}).with(second, 9000, true, reception{})
+	if since := marks.unreceivedSince(second.Add(keepaliveDelay/2), reception{}); !since.IsZero() {
+		t.Errorf("unreceived since %v, before the keepalive is due", since)
+	}
+	if since := marks.unreceivedSince(second.Add(keepaliveDelay), reception{}); !since.Equal(began) {
+		t.Errorf("unreceived since %v, want %v", since, began)
 	}
 }
 
@@ -51,7 +65,7 @@ func TestLongStallKeepsItsStartInBoundedMemory(t *testing.T) {
 	for i := range 3 * maxWALMarks {
 		marks = marks.with(began.Add(time.Duration(i)*sampleInterval), uint64(i+1), false, reception{})
 	}
-	if since := marks.unreceivedSince(reception{}); len(marks) > maxWALMarks || !since.Equal(began) {
+	if since := marks.unreceivedSince(began.Add(time.Hour), reception{}); len(marks) > maxWALMarks || !since.Equal(began) {
 		t.Errorf("%d marks since %v, want at most %d since %v", len(marks), since, maxWALMarks, began)
 	}
 }
