@@ -79,7 +79,7 @@ func TestWirePausesWhileBehind(t *testing.T) {
 	w := newWire(here)
 	w.wait, w.behind = func() {}, true
 	sender, written := newWire(there), make(chan error, 1)
-	defer sender.Close()
+	defer sender.Close() //nolint:errcheck // the test has read what it needs
 	go func() {
 		var err error
 		for range 100 {
