@@ -1,102 +1,106 @@
 package recovery_test
 
 import (
-	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
-	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-const dropWarning = "Dropping a slot loses the unsent events"
-
-// withMovedSlot returns a rig without slot recovery, whose relay has stopped, and whose slot has skipped a row.
-func withMovedSlot(t *testing.T, major int) *rig {
-	t.Helper()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{Server: pgserver.Config{Major: major}, FakeKafka: true}), t: t}
-	r.SetUp("-slot.create")
-	r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
-	r.relay = r.Relay("-slot.create").Streaming(t)
-	r.stopRelay()
-	r.writeRow("skipped", 1)
-	r.Exec(advanceSlotSQL)
-	return r
-}
-
-// writeWithoutPublication writes a row that the slot cannot decode.
-func (r *rig) writeWithoutPublication() {
+// overlookTableWhileSlotIsCreated provokes a defect of PostgreSQL. A slot's creation waits twice for open transactions, and
+// overlooks a table that is created during the first wait. It then cannot decode what is written to it during the second.
+func (r *rig) overlookTableWhileSlotIsCreated(create func()) {
 	r.t.Helper()
-	r.Exec(`ALTER PUBLICATION outbox_relay RENAME TO elsewhere`)
-	r.writeRow("undecodable", 1)
-	r.Exec(`ALTER PUBLICATION elsewhere RENAME TO outbox_relay`)
-}
-
-// Older servers end the stream with an error at such a row, and newer ones skip it with a warning.
-func TestWhenNeededReplacesMovedSlotThatCannotBeDecoded(t *testing.T) {
-	t.Parallel()
-	for _, major := range []int{pgtest.OldestMajor, pgtest.NewestMajor} {
-		t.Run(fmt.Sprint("PostgreSQL ", major), func(t *testing.T) {
-			t.Parallel()
-			r := withMovedSlot(t, major)
-			r.writeDeletedRow("deleted", 1)
-			r.writeWithoutPublication()
-
-			r.relay = r.Relay("-snapshot.mode", "when_needed")
-			warning := r.awaitLog(0, dropWarning)
-			if !strings.Contains(warning.Text, `"level":"warn"`) {
-				t.Fatalf("the relay has not replaced the slot: %s", warning.Text)
-			}
-			r.writeRow("during the replacement", 1)
-			r.awaitLog(r.awaitLog(warning.N, "snapshot complete").N, `"confirmed_lsn"`)
-			r.writeRow("streamed", 1)
-			r.requireNewestLast()
-			r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
-		})
+	begin := func(sql string) *pgx.Conn {
+		conn := r.Connect()
+		_, err := conn.Exec(r.Context(), `BEGIN; `+sql)
+		r.must(err)
+		return conn
 	}
-}
-
-// Only the WAL that the slot had when it was found moved can cost the slot.
-func TestWhenNeededKeepsSlotThatBecomesUndecodableLater(t *testing.T) {
-	t.Parallel()
-	r := withMovedSlot(t, 0)
-	r.relay = r.Relay("-snapshot.mode", "when_needed")
-	r.awaitLog(r.awaitLog(0, "snapshot complete").N, `"confirmed_lsn"`)
-	r.writeRow("streamed", 1)
-	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", r.relay.Done())
-
-	r.writeWithoutPublication()
-	r.relay.MustEnd(t, exitOperator, dropWarning)
-	r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
-}
-
-// The slot skips this row without an error, so the snapshot must wait for it, as that of a new slot would.
-func TestSnapshotOfMovedSlotWaitsForOpenWriter(t *testing.T) {
-	t.Parallel()
-	r := withMovedSlot(t, 0)
-	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
-	writer := r.Connect()
-	_, err := writer.Exec(r.Context(), `BEGIN; `+r.InsertSQL())
-	r.must(err)
-	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
-
-	r.relay = r.Relay("-snapshot.mode", "when_needed")
-	_, err = r.relay.WaitLog(r.Context(), 0, func(line string) bool {
-		return strings.Contains(line, "an open transaction") || strings.Contains(line, "snapshot complete")
+	commitOnceAwaited := func(conn *pgx.Conn, meanwhile func()) {
+		r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE $1::int = ANY (pg_blocking_pids(pid)))`, conn.PgConn().PID())
+		meanwhile()
+		_, err := conn.Exec(r.Context(), `COMMIT`)
+		r.must(err)
+	}
+	var second, writer *pgx.Conn
+	first := begin(`SELECT pg_current_xact_id()`)
+	create()
+	commitOnceAwaited(first, func() {
+		second = begin(`SELECT pg_current_xact_id()`)
+		r.Exec(`CREATE TABLE overlooked (n int)`)
 	})
+	commitOnceAwaited(second, func() { writer = begin(`INSERT INTO overlooked VALUES (1)`) })
+	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn IS NOT NULL)`)
+	_, err := writer.Exec(r.Context(), `COMMIT`)
 	r.must(err)
-	_, err = writer.Exec(r.Context(), `COMMIT`)
-	r.must(err)
-	r.requireNewestLast()
 }
 
-// A new slot and its marker need one slot more than the relay has.
-func TestUndecodableSlotIsKeptIfItCannotBeReplaced(t *testing.T) {
-	t.Parallel()
-	r := withMovedSlot(t, 0)
-	r.writeWithoutPublication()
-	r.Exec(`SELECT pg_create_physical_replication_slot('other_' || n) FROM generate_series(2, current_setting('max_replication_slots')::int) n`)
-	r.Relay("-snapshot.mode", "when_needed").MustEnd(t, exitOperator, dropWarning)
-	r.Await(`SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'outbox_relay'`)
+// stopAtUndecodableSlot requires the relay to stay at the place that PostgreSQL cannot decode, because the slot may have the only copy of
+// a later event. It then stops the relay, and returns the text of its error.
+func (r *rig) stopAtUndecodableSlot() (advice string) {
+	r.t.Helper()
+	failure := r.awaitLog(0, "could not map file")
+	behind := deployment.Query[string](r.Deployment, `SELECT pg_current_wal_lsn()::text`)
+	r.AwaitWrites()
+	r.awaitLog(r.relay.Mark(), `"message":"streaming"`) // the next attempt
+	r.stopRelay()
+	if !deployment.Query[bool](r.Deployment, `SELECT confirmed_flush_lsn < $1::text::pg_lsn FROM pg_replication_slots`, behind) {
+		r.t.Fatal("the slot was moved past the error")
+	}
+	advice, _ = procs.LineField(failure.Text, "error")
+	return advice
+}
+
+// runStatementsIn executes the statements that an error message advises.
+func (r *rig) runStatementsIn(advice string, server pgserver.Config) {
+	r.t.Helper()
+	want := "pg_drop_replication_slot"
+	if server.Major == oldestMajor { // only this version announces a transaction before it has decoded one of its events
+		want = "pg_replication_slot_advance"
+	}
+	if !strings.Contains(advice, want) {
+		r.t.Fatalf("the error does not advise %s: %s", want, advice)
+	}
+	statements := regexp.MustCompile(`\t(SELECT|UPDATE) .*`).FindAllString(advice, -1)
+	if len(statements) == 0 {
+		r.t.Fatalf("the error advises no statement: %s", advice)
+	}
+	r.Exec(strings.Join(statements, "\n"))
+}
+
+func TestAdviceForSlotThatOverlooksTableWithRecovery(t *testing.T) {
+	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
+		t.Helper()
+		r := start(t, deployment.Config{Server: server, FakeKafka: true})
+		r.overlookTableWhileSlotIsCreated(r.DropSlot)
+
+		r.runStatementsIn(r.stopAtUndecodableSlot(), server)
+		r.restart()
+		r.AwaitWrites()
+		r.awaitCheckpoint()
+		r.relay.AwaitReady(t)
+		r.RequireDelivered()
+		r.requireNewestLast()
+	})
+}
+
+func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
+	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
+		t.Helper()
+		r := setUp(t, deployment.Config{Server: server, FakeKafka: true, Options: []string{"slot.recover=false"}})
+		r.overlookTableWhileSlotIsCreated(func() { r.relay = r.Relay("-slot.create") })
+		r.StartWriting()
+
+		advice := r.stopAtUndecodableSlot()
+		r.runStatementsIn(advice, server)
+		r.relay = r.Relay(strings.Fields(regexp.MustCompile(`\t-snapshot.*`).FindString(advice))...).Listening(t)
+		r.relay.AwaitReady(t)
+		r.requireComplete()
+	})
 }
