@@ -78,6 +78,9 @@ func (f *filter) position(rel *schema.Relation, values []schema.Datum) (position
 
 // drops reports whether the stream leaves out a row. It must see the rows in the stream's order.
 func (f *filter) drops(table uint32, position int64, commit pglogrepl.LSN) bool {
+	if commit >= f.until { // the usual case, which needs no lookup
+		return false
+	}
 	row := f.rowOf(table)
 	if row == nil || f.replayed[row.OID] {
 		return false
