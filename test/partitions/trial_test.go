@@ -160,7 +160,7 @@ func (tr *trial) startLeader(args ...string) *program {
 	tr.t.Helper()
 	leader := tr.startRelay(args...)
 	if !tr.polling { // a first start polls until it has its slot
-		_, err := leader.WaitLog(tr.Context(), 0, procs.Contains(`"confirmed_lsn"`))
+		_, err := leader.WaitLog(tr.Context(), 0, proctest.StreamsFromSlot)
 		tr.must(err)
 	}
 	tr.awaitStatus(leader, "/readyz", http.StatusOK)

@@ -53,12 +53,14 @@ func (r *Relay) Streaming(t testing.TB) *Relay {
 	return r
 }
 
-// AwaitSlot waits until the relay streams from its slot. Streaming also returns for a relay that polls until it has a slot,
-// and that relay opens the slot once for a trial, so pg_replication_slots cannot tell either.
+// StreamsFromSlot matches the log line of a relay that begins to stream from its slot. A relay that polls until it has a slot
+// also logs "streaming", and it opens the slot once for a trial, so pg_replication_slots cannot tell the two apart either.
+var StreamsFromSlot = procs.All(procs.Field("message", "streaming"), procs.Contains(`"confirmed_lsn"`))
+
+// AwaitSlot waits until the relay streams from its slot.
 func (r *Relay) AwaitSlot(t testing.TB) {
 	t.Helper()
-	fromSlot := procs.All(procs.Field("message", "streaming"), procs.Contains(`"confirmed_lsn"`))
-	if _, err := r.WaitLog(wait.Context(t, Patience), 0, fromSlot); err != nil {
+	if _, err := r.WaitLog(wait.Context(t, Patience), 0, StreamsFromSlot); err != nil {
 		t.Fatalf("wait for the stream from the slot: %v", err)
 	}
 }
