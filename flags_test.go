@@ -15,6 +15,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 )
 
+// The tests that scan the source do not run in parallel. With the race detector, they would starve the other tests' embedded relays.
+
 // binaryText lists the directories and files whose flags no embedding application sees, or that write SQL scripts.
 var binaryText = []string{
 	"cmd/", "internal/command/", "internal/verify/", "internal/process/", "internal/setup/check/", "internal/setup/ddl/",
@@ -28,7 +30,6 @@ var binaryText = []string{
 
 // Nothing rewrites a finished message, so a flag in a literal would reach an application that has no command line.
 func TestMessagesNameOptionsThroughRepair(t *testing.T) {
-	t.Parallel()
 	options := slices.Concat(sharedfile.Relay().Peer, sharedfile.Pruner().Peer)
 	onlyInBinaries := regexp.MustCompile(`^(check|verify|resend|print-ddl|print-sql|dry-run|config\.print|web|log)\b`)
 	flag := regexp.MustCompile(`(?:^|[\s(])-([a-z][\w.-]*\w)`)
@@ -49,7 +50,6 @@ func TestMessagesNameOptionsThroughRepair(t *testing.T) {
 }
 
 func TestRepairsNameOptionsThatExist(t *testing.T) {
-	t.Parallel()
 	options := slices.Concat(sharedfile.Relay().Peer, sharedfile.Pruner().Peer, []string{"config", "route.topic.", "message.prefix.*"})
 	call := regexp.MustCompile(`(?:repair\.(?:Option|Setting|With)|(?:\)|options)\.With(?:Text|Quoted)?)\("([^"]*)"`)
 	found := 0

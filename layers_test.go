@@ -119,7 +119,6 @@ func parseSource(t *testing.T, name string) source {
 }
 
 func TestImportsPointOneWay(t *testing.T) {
-	t.Parallel()
 	// These files keep released names of package polling working.
 	wrappers := []string{"replication/polling/checkpoint.go", "replication/polling/renumber.go"}
 	aboveReplication := []string{"internal/progress/checkpoint", "internal/kafka/receipt", "internal/verify"}
@@ -140,7 +139,6 @@ func TestImportsPointOneWay(t *testing.T) {
 }
 
 func TestSQLStaysInItsHome(t *testing.T) {
-	t.Parallel()
 	sources := readSources(t)
 	for _, rule := range []struct {
 		what    string
@@ -184,7 +182,6 @@ func TestSQLStaysInItsHome(t *testing.T) {
 }
 
 func TestOnlyPgsessionConnects(t *testing.T) {
-	t.Parallel()
 	var connecting []string
 	for _, s := range readSources(t) {
 		if s.connects {
@@ -198,7 +195,6 @@ func TestOnlyPgsessionConnects(t *testing.T) {
 }
 
 func TestPublicPackagesNameTheirAudience(t *testing.T) {
-	t.Parallel()
 	forApplications := []string{".", "outboxtest", "schema", "schema/inbox", "schema/outbox"}
 	docs := map[string]string{}
 	for _, s := range readSources(t) {
