@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// idleTime is longer than the minute within which a relay stops writing to an idle server.
+// idleTime lets the server settle, so that only the relay's own writes remain.
 const idleTime = 75 * time.Second
 
 // idleShare says that one in so many of the rounds without a busy database or a scenario is idle. That is about one in 20 of all.
