@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
 const dropWarning = "Dropping a slot loses the unsent events"
@@ -33,6 +34,13 @@ func (r *rig) writeWithoutPublication() {
 	r.Exec(`ALTER PUBLICATION elsewhere RENAME TO outbox_relay`)
 }
 
+// awaitStreamAfterSnapshot waits, from log line mark on, until a snapshot is complete and the relay streams from its slot.
+func (r *rig) awaitStreamAfterSnapshot(mark int) {
+	r.t.Helper()
+	_, err := r.relay.WaitLog(r.Context(), r.awaitLog(mark, "snapshot complete").N, proctest.StreamsFromSlot)
+	r.must(err)
+}
+
 // Older servers end the stream with an error at such a row, and newer ones skip it with a warning.
 func TestWhenNeededReplacesMovedSlotThatCannotBeDecoded(t *testing.T) {
 	t.Parallel()
@@ -49,7 +57,7 @@ func TestWhenNeededReplacesMovedSlotThatCannotBeDecoded(t *testing.T) {
 				t.Fatalf("the relay has not replaced the slot: %s", warning.Text)
 			}
 			r.writeRow("during the replacement", 1)
-			r.awaitLog(r.awaitLog(warning.N, "snapshot complete").N, `"confirmed_lsn"`)
+			r.awaitStreamAfterSnapshot(warning.N)
 			r.writeRow("streamed", 1)
 			r.requireNewestLast()
 			r.Await(`SELECT count(*) = 1 FROM pg_replication_slots`)
@@ -62,7 +70,7 @@ func TestWhenNeededKeepsSlotThatBecomesUndecodableLater(t *testing.T) {
 	t.Parallel()
 	r := withMovedSlot(t, 0)
 	r.relay = r.Relay("-snapshot.mode", "when_needed")
-	r.awaitLog(r.awaitLog(0, "snapshot complete").N, `"confirmed_lsn"`)
+	r.awaitStreamAfterSnapshot(0)
 	r.writeRow("streamed", 1)
 	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", r.relay.Done())
 
