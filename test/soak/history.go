@@ -71,7 +71,7 @@ func switchOver(ctx context.Context, r *round, f fault) (err error) {
 	s := r.stand.postgres
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), historyTimeout)
 	defer cancel()
-	standby, err := r.copyServer(ctx, standbyConfig(fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", s.Port())))
+	standby, err := r.startStandby(ctx, fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", s.Port()))
 	if err != nil {
 		return err
 	}
@@ -87,14 +87,33 @@ func switchOver(ctx context.Context, r *round, f fault) (err error) {
 	if err := errors.Join(s.Stop(ctx, pgserver.Fast), standby.Stop(ctx, pgserver.Fast)); err != nil {
 		return fmt.Errorf("stop both servers: %w", err)
 	}
-	if err := errors.Join(s.Exchange(standby), s.Start(ctx), standby.Start(ctx)); err != nil {
+	if err := errors.Join(s.Exchange(standby), s.Start(ctx), s.Exec(ctx, keepWALSQL, reloadSQL), standby.Start(ctx)); err != nil {
 		return err
 	}
 	if err := query(ctx, s, new(bool), `SELECT pg_promote()`); err != nil {
 		return fmt.Errorf("promote the standby: %w", err)
 	}
 	r.note("the standby is the primary")
-	return follow(ctx, standby, s)
+	if err := follow(ctx, standby, s); err != nil {
+		return err
+	}
+	return s.Exec(ctx, releaseWALSQL, reloadSQL)
+}
+
+// A standby has no slot, so without wal_keep_size a checkpoint may remove WAL that it has not received yet.
+// The setting must not outlast the fault, because it would prevent the invalidation of a slot in a later round.
+const (
+	keepWALSQL    = `ALTER SYSTEM SET wal_keep_size = '1GB'`
+	releaseWALSQL = `ALTER SYSTEM RESET wal_keep_size`
+	reloadSQL     = `SELECT pg_reload_conf()`
+)
+
+// startStandby starts a standby that connects to primary. The server keeps WAL for it until Exchange restores the settings.
+func (r *round) startStandby(ctx context.Context, primary string) (*pgserver.Server, error) {
+	if err := r.stand.postgres.Exec(ctx, keepWALSQL); err != nil { // copyServer restarts the server
+		return nil, fmt.Errorf("keep WAL for the standby: %w", err)
+	}
+	return r.copyServer(ctx, standbyConfig(primary))
 }
 
 const standbySignal = "standby.signal"

@@ -77,12 +77,11 @@ func (r *round) dropSlotIfTableIsNew(ctx context.Context, conn *pgx.Conn, filesB
 
 // invalidateSlot lets a checkpoint remove the WAL that the slot needs.
 func invalidateSlot(ctx context.Context, r *round, _ fault) (err error) {
-	const reload = `SELECT pg_reload_conf()`
 	server := r.stand.postgres
 	defer func() {
-		err = errors.Join(err, server.Exec(context.WithoutCancel(ctx), `ALTER SYSTEM RESET max_slot_wal_keep_size`, reload))
+		err = errors.Join(err, server.Exec(context.WithoutCancel(ctx), `ALTER SYSTEM RESET max_slot_wal_keep_size`, reloadSQL))
 	}()
-	if err := server.Exec(ctx, `ALTER SYSTEM SET max_slot_wal_keep_size = 0`, reload); err != nil {
+	if err := server.Exec(ctx, `ALTER SYSTEM SET max_slot_wal_keep_size = 0`, reloadSQL); err != nil {
 		return err
 	}
 	return r.withConn(ctx, func(conn *pgx.Conn) error {

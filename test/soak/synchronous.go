@@ -25,7 +25,7 @@ func synchronousKinds() []*kind {
 const synchronousName = "soak_standby"
 
 func (s *stand) requireStandby(ctx context.Context, name string) error {
-	return s.postgres.Exec(ctx, `ALTER SYSTEM SET synchronous_standby_names = '`+name+`'`, `SELECT pg_reload_conf()`)
+	return s.postgres.Exec(ctx, `ALTER SYSTEM SET synchronous_standby_names = '`+name+`'`, reloadSQL)
 }
 
 // learnStandby is how long a relay may need to notice the first synchronous standby while events flow.
@@ -70,7 +70,7 @@ func failOverSynchronously(ctx context.Context, r *round, f fault) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, link.Close()) }()
-	standby, err := r.copyServer(ctx, standbyConfig("postgres://postgres@"+link.Addr()+"?application_name="+synchronousName))
+	standby, err := r.startStandby(ctx, "postgres://postgres@"+link.Addr()+"?application_name="+synchronousName)
 	if err != nil {
 		return err
 	}
