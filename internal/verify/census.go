@@ -3,6 +3,7 @@ package verify
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // census is a redrive's list of the dead-letter topic. It covers only the dead letters that precede the snapshot,
-// because the row of a later one may not be visible in it.
+// because the row of a later one may not be visible in it. Only its bookmarks can go further; see passListed.
 type census struct {
 	partitions []censusPartition
 }
@@ -25,6 +26,8 @@ type censusPartition struct {
 	// By the offset from offsets.Start.
 	exact bitSet // a row has the dead letter's content
 	owned bitSet // that, or the dead letter is taken for that of a corrected row
+
+	listedLater map[int64]bool // the offsets, from offsets.End on, of dead letters that have the content of a listed row
 }
 
 // bookmark is a place in a partition of the dead-letter topic. The timestamp of the record before that place shows
@@ -53,7 +56,9 @@ func newCensus(ctx context.Context, cfg Config) (*census, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.partitions = append(c.partitions, censusPartition{Partition: p, offsets: offsets, exact: newBitSet(offsets.Len()), owned: newBitSet(offsets.Len())})
+		c.partitions = append(c.partitions, censusPartition{
+			Partition: p, offsets: offsets, exact: newBitSet(offsets.Len()), owned: newBitSet(offsets.Len()), listedLater: map[int64]bool{},
+		})
 	}
 	return c, nil
 }
@@ -102,7 +107,40 @@ func parseBookmark(fields []string, partition int) (mark bookmark) {
 	return mark
 }
 
-// bookmarks says how far readUnhandled has read each partition.
+// noteListed takes a dead letter that has the content of a listed row.
+func (c *census) noteListed(d *deadLetter) {
+	if int(d.partition) >= len(c.partitions) {
+		return
+	}
+	if p := &c.partitions[d.partition]; d.offset >= p.offsets.End && len(p.listedLater) < maxMarks {
+		p.listedLater[d.offset] = true
+	}
+}
+
+// passListed moves each bookmark beyond the census, up to the first dead letter that noteListed did not get. A redrive
+// closes the listed ones too. If the next one found them in the topic, it would have to doubt the ends of their keys.
+func (c *census) passListed(ctx context.Context, kafka Kafka) error {
+	for i := range c.partitions {
+		p := &c.partitions[i]
+		if len(p.listedLater) == 0 {
+			continue
+		}
+		later := kafkaread.Range{Start: p.offsets.End, End: slices.Max(slices.Collect(maps.Keys(p.listedLater))) + 1}
+		allListed := true
+		err := kafka.Read(ctx, p.Partition, later, func(fetched kafkaread.Record) error {
+			if allListed = allListed && p.listedLater[fetched.Offset]; allListed {
+				p.last = bookmark{next: fetched.Offset + 1, timestamp: fetched.Timestamp.UnixMilli()}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bookmarks says how far readUnhandled and passListed have read each partition.
 func (c *census) bookmarks() string {
 	var fields []string
 	for _, p := range c.partitions {

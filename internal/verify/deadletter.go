@@ -128,6 +128,9 @@ func (a *audit) assignDeadLetter(d *deadLetter) {
 	for e := range a.chunk.withID(d.id) {
 		t := a.topicOfEvent(e)
 		exact := a.standsFor(d, t.Topic, e.deadLetter)
+		if exact && e.listed {
+			census.noteListed(d)
+		}
 		guessed := !d.foreign && !census.isExact(d) && !e.deliveredByRelay()
 		if (exact || guessed) && (e.listed || !census.isHandled(d)) {
 			e.deadLettered = true
