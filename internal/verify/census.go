@@ -117,8 +117,9 @@ func (c *census) noteListed(d *deadLetter) {
 	}
 }
 
-// passListed moves each bookmark beyond the census, up to the first dead letter that noteListed did not get. A redrive
-// closes the listed ones too. If the next one found them in the topic, it would have to doubt the ends of their keys.
+// passListed moves each bookmark beyond the census, up to the first dead letter that has no listed row. The redrive
+// closes a listed one or leaves it listed, so no later redrive needs the topic to find it. If it found a closed one
+// there, it would have to doubt the end of its key.
 func (c *census) passListed(ctx context.Context, kafka Kafka) error {
 	for i := range c.partitions {
 		p := &c.partitions[i]

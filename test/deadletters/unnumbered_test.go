@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
@@ -60,4 +61,29 @@ func TestDeadLetterAtPositionZeroOutlivesKafkasCopy(t *testing.T) {
 	r.Exec(statement)
 	r.Relay("-resend=dead-letters", "-resend.confirm").MustEnd(t, 0)
 	r.requireListed()
+}
+
+// Only its record in the topic identifies a dead letter at position 0, and a redrive knows only the records that precede it.
+func TestPositionZeroStaysOpenIfADeadLetterArrivesDuringTheRedrive(t *testing.T) {
+	t.Parallel()
+	r := newUnnumberedRig(t, replication)
+	blocker := r.Connect()
+	if _, err := blocker.Exec(t.Context(), `BEGIN; LOCK outbox`); err != nil {
+		t.Fatal(err)
+	}
+	redrive := r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit, "-database.url", r.AdminURL())
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE usename = current_user AND wait_event_type = 'Lock')`)
+	late := &kgo.Record{Topic: r.deadTopic, Headers: []kgo.RecordHeader{{Key: "id", Value: []byte("late")}}}
+	if err := kafkatest.NewClient(t, kafkatest.Shared(t)).ProduceSync(t.Context(), late).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := blocker.Exec(t.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	redrive.MustEnd(t, exitIntervention, "run this command again")
+	r.requireListed(0)
+
+	r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit).MustEnd(t, 0)
+	r.requireListed()
+	r.RequireDelivered()
 }
