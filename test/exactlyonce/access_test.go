@@ -93,7 +93,8 @@ func TestMissingACLsFailStartup(t *testing.T) {
 	r.launch(t).MustEnd(t, exitConfiguration, named...)
 
 	r.followACLAdvice(t, failed.Stderr())
-	r.launch(t, "-check").MustEnd(t, 0, "does not exist and can be created")
+	// Other tests share the principal, and have topics under the default prefix to which it may not write.
+	r.launch(t, "-check", "-route.topic.replacement", r.topic()).MustEnd(t, 0, "does not exist and can be created")
 	r.start(t).Kill(t)
 	r.insert(t, 5)
 	r.requireExactlyOnce(t, r.start(t))
