@@ -218,12 +218,12 @@ func (p *Proxy) connect(client *net.TCPConn) {
 	delete(p.links, l)
 }
 
-// add notes a connection, unless the proxy is closed.
+// add notes a connection. It returns false if Close or Refuse was called while the server was being dialed.
 func (p *Proxy) add(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.links[l] = true
-	return !p.closed
+	return !p.closed && !p.refuse
 }
 
 // reset closes a connection so that its peer sees RST.
