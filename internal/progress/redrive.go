@@ -47,12 +47,34 @@ func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*R
 // lease. A position that is no longer skipped stays too: it has a late row that the redrive may not have seen.
 //
 // If the rest must be joined again, the positions in copied do not count as filler, because the next redrive will find their copies.
-func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, except, copied cursor.Ranges) error {
+//
+// It calls except with the row locked. So a dead letter that another process stores is either older than that call, or
+// is added to the set afterwards. The leader waits for the same lock, so except must be quick. If it takes
+// longer than pgsession.IdleLimit, the server ends the transaction, and nothing is closed.
+func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, copied cursor.Ranges,
+	except func(context.Context) (cursor.Ranges, error),
+) error {
 	s.Outbox = state.OID
+	return briefly.Run(ctx, conn, func(ctx context.Context) error {
+		if _, err := conn.Exec(ctx, `SELECT FROM `+s.Table.SQL()+` WHERE `+s.mineSQL()+` FOR NO KEY UPDATE`); err != nil {
+			return fmt.Errorf("update %s: %w", s.Table, err)
+		}
+		kept, err := except(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := conn.Exec(ctx, s.closeSQL(state, kept, copied)); err != nil {
+			return fmt.Errorf("update %s: %w", s.Table, err)
+		}
+		return nil
+	})
+}
+
+func (s Store) closeSQL(state *RedriveState, except, copied cursor.Ranges) string {
 	rest := fmt.Sprintf("%s - (%s::int8multirange - '%s' - (%s::int8multirange - coalesce(p.skipped, '{}')))",
 		deadSQL, replication.Literal(state.Closable), except.Multirange(), replication.Literal(state.Skipped))
 	change := deadChange{positions: rest, filler: "0", notFiller: fmt.Sprintf("'%s'::int8multirange", copied.Multirange())}
-	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` p SET state = `+withDeadSQL("state", change)+` WHERE `+s.mineSQL())
+	return `UPDATE ` + s.Table.SQL() + ` p SET state = ` + withDeadSQL("state", change) + ` WHERE ` + s.mineSQL()
 }
 
 // SetRedriveBookmark updates one row at a time, so that it cannot deadlock with the leader. Losing a bookmark is harmless.

@@ -117,6 +117,10 @@ func (c *census) noteListed(d *deadLetter) {
 	}
 }
 
+func (c *census) isListedLater(p kafkaread.Partition, offset int64) bool {
+	return int(p.ID) < len(c.partitions) && c.partitions[p.ID].listedLater[offset]
+}
+
 // passListed moves each bookmark beyond the census, up to the first dead letter that has no listed row. The redrive
 // closes a listed one or leaves it listed, so no later redrive needs the topic to find it. If it found a closed one
 // there, it would have to doubt the end of its key.

@@ -55,7 +55,6 @@ type Plan struct {
 	// The undelivered dead letters that it does not select.
 	stillListed   map[string]positions.Ranges // by table
 	stillUnlisted bool
-	lateUnlisted  bool // see findLateUnlisted
 }
 
 // UnsendableEvent names a row that cannot be sent with the current options.

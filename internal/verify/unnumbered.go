@@ -17,30 +17,67 @@ import (
 // staysOpen returns the positions of a table that a plan must not close.
 func (t *sourceTable) staysOpen(plan *Plan) positions.Ranges {
 	open := slices.Clone(plan.stillListed[t.Name])
-	if plan.stillUnlisted || plan.lateUnlisted || t.mayHideDeadLetters(plan) {
+	if plan.stillUnlisted || t.mayHideDeadLetters(plan) {
 		open.Add(positions.Range{Lo: 0, Hi: 0})
 	}
 	return open
 }
 
-// findLateUnlisted looks for a dead letter of this relay that is newer than the census and has no listed row. It may
-// be that of a row at position 0, which the plan has not sent.
-func (p *Plan) findLateUnlisted(ctx context.Context) error {
-	r := p.redrive
-	now, err := newCensus(ctx, r.cfg)
-	if err != nil {
-		return fmt.Errorf("look for new dead letters: %w", err)
+// staysOpenNow is staysOpen with position 0, if a row there may have become a dead letter since the census.
+func (t *sourceTable) staysOpenNow(ctx context.Context, plan *Plan, late *lateLetters) (positions.Ranges, error) {
+	open := t.staysOpen(plan)
+	if !t.listsUnnumbered() || open.Contains(0) {
+		return open, nil
 	}
-	known := r.census.partitions
-	for i := range min(len(known), len(now.partitions)) {
-		now.partitions[i].handled.next = known[i].offsets.End
+	if err := late.read(ctx); err != nil {
+		return nil, fmt.Errorf("look for new dead letters: %w", err)
 	}
-	err = now.readUnhandled(ctx, r.cfg.Kafka, func(partition kafkaread.Partition, offset int64, rec *router.Record) {
-		listed := int(partition.ID) < len(known) && known[partition.ID].listedLater[offset]
-		p.lateUnlisted = p.lateUnlisted || (!listed && writtenBy(r.cfg.Connector, rec))
-	})
+	if late.unlisted {
+		open.Add(positions.Range{Lo: 0, Hi: 0})
+	}
+	return open, nil
+}
+
+// lateLetters follows the dead-letter topic from the end of the census.
+type lateLetters struct {
+	redrive  *Redrive
+	next     map[int32]int64 // the first unread offset, by partition
+	unlisted bool            // one of them may be this relay's, and has no listed row
+}
+
+func newLateLetters(r *Redrive) *lateLetters {
+	l := &lateLetters{redrive: r, next: map[int32]int64{}}
+	for _, p := range r.census.partitions {
+		l.next[p.ID] = p.offsets.End
+	}
+	return l
+}
+
+// read continues to the present end of each partition, also of those that the census lacks.
+func (l *lateLetters) read(ctx context.Context) error {
+	if l.unlisted {
+		return nil
+	}
+	cfg := l.redrive.cfg
+	partitions, err := cfg.deadLetterPartitions(ctx)
 	if err != nil {
-		return fmt.Errorf("read the new dead letters: %w", err)
+		return err
+	}
+	var rec router.Record
+	for _, p := range partitions {
+		offsets, err := cfg.Kafka.Offsets(ctx, p)
+		if err != nil {
+			return err
+		}
+		err = cfg.Kafka.Read(ctx, p, kafkaread.Range{Start: max(offsets.Start, l.next[p.ID]), End: offsets.End}, func(fetched kafkaread.Record) error {
+			convert(fetched, &rec)
+			l.unlisted = l.unlisted || (writtenBy(cfg.Connector, &rec) && !l.redrive.census.isListedLater(p, fetched.Offset))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		l.next[p.ID] = offsets.End
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,6 +82,36 @@ func TestPositionZeroStaysOpenIfADeadLetterArrivesDuringTheRedrive(t *testing.T)
 		t.Fatal(err)
 	}
 	redrive.MustEnd(t, exitIntervention, "run this command again")
+	r.requireListed(0)
+
+	r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit).MustEnd(t, 0)
+	r.requireListed()
+	r.RequireDelivered()
+}
+
+// Another resend writes its dead letter and then stores position 0, which changes nothing while that is listed.
+// Here, it stores just before the redrive closes.
+func TestPositionZeroStaysOpenIfAnotherProcessStoresItLast(t *testing.T) {
+	t.Parallel()
+	r := newUnnumberedRig(t, replication)
+	producer := kafkatest.NewClient(t, kafkatest.Shared(t))
+	other := r.Connect()
+	if _, err := other.Exec(t.Context(), `BEGIN; SELECT FROM outbox_relay FOR NO KEY UPDATE`); err != nil {
+		t.Fatal(err)
+	}
+	redrive := r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit, "-database.url", r.AdminURL())
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE usename = current_user AND wait_event_type = 'Lock')`)
+	late := &kgo.Record{Topic: r.deadTopic, Headers: []kgo.RecordHeader{{Key: "id", Value: []byte("late")}}}
+	if err := producer.ProduceSync(t.Context(), late).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := other.Exec(t.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	// On a slow machine, the redrive may give up on the lock first, which has another exit code.
+	if code := redrive.AwaitEnd(t, time.Minute); code == 0 {
+		t.Error("the redrive reports success, although it has not seen the last dead letter")
+	}
 	r.requireListed(0)
 
 	r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit).MustEnd(t, 0)
