@@ -92,8 +92,9 @@ func started(t *testing.T, db *pgtest.DB, ddl string, change ...func(*prune.Conf
 // alone is a database on a server of its own, for tests that leave a transaction open: it holds back every database.
 func alone(t *testing.T) *pgtest.DB { return pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{})) }
 
+// ctx ends a call that hangs. A pass over 100 tables can take more than a minute with the race detector on a busy machine.
 func (r *rig) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), 4*time.Minute)
 	r.t.Cleanup(cancel)
 	return ctx
 }
