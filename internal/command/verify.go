@@ -22,6 +22,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -110,10 +111,10 @@ func auditedDatabase(ctx context.Context, s *settings.Settings, where string) (v
 	}, nil
 }
 
-func auditConfig(s *settings.Settings, reader verify.Kafka, stderr io.Writer) verify.Config {
+func auditConfig(s *settings.Settings, reader *kafkaread.Reader, stderr io.Writer) verify.Config {
 	terminal := terminalOnly(stderr)
 	config := verify.Config{
-		Kafka:           reader,
+		Kafka:           kafkaread.TopicReader{Reader: reader},
 		DeadLetterTopic: s.Kafka.DeadLetters.Topic,
 		Connector:       s.Kafka.DeadLetters.Connector,
 		EventColumns:    []string{s.Router.RouteByField, s.Router.EventPayload},

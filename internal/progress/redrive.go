@@ -3,12 +3,16 @@ package progress
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
+
+// lockedCheckLimit is below pgsession.IdleLimit, so a check that waits for Kafka fails with its own error.
+const lockedCheckLimit = 5 * time.Second
 
 // RedriveState is what -resend dead-letters needs of a progress row. Positions is empty without dead letters.
 type RedriveState struct {
@@ -49,8 +53,7 @@ func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*R
 // If the rest must be joined again, the positions in copied do not count as filler, because the next redrive will find their copies.
 //
 // It calls except with the row locked. So a dead letter that another process stores is either older than that call, or
-// is added to the set afterwards. The leader waits for the same lock, so except must be quick. If it takes
-// longer than pgsession.IdleLimit, the server ends the transaction, and nothing is closed.
+// is added to the set afterwards. The leader waits for the same lock, so except has only lockedCheckLimit.
 func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *RedriveState, copied cursor.Ranges,
 	except func(context.Context) (cursor.Ranges, error),
 ) error {
@@ -59,7 +62,9 @@ func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *Redr
 		if _, err := conn.Exec(ctx, `SELECT FROM `+s.Table.SQL()+` WHERE `+s.mineSQL()+` FOR NO KEY UPDATE`); err != nil {
 			return fmt.Errorf("update %s: %w", s.Table, err)
 		}
-		kept, err := except(ctx)
+		limited, cancel := context.WithTimeout(ctx, lockedCheckLimit)
+		defer cancel()
+		kept, err := except(limited)
 		if err != nil {
 			return err
 		}

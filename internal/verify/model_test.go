@@ -172,6 +172,8 @@ func (m *model) Offsets(context.Context, kafkaread.Partition) (kafkaread.Range, 
 	return m.offsets, nil
 }
 
+func (m *model) Ends(context.Context, string) ([]int64, error) { return []int64{m.offsets.End}, nil }
+
 func (m *model) Read(_ context.Context, _ kafkaread.Partition, offsets kafkaread.Range, visit func(kafkaread.Record) error) error {
 	for _, r := range m.log {
 		if r.Offset < max(offsets.Start, m.offsets.Start) || r.Offset >= offsets.End {

@@ -39,6 +39,10 @@ func (m deadLetterModel) Offsets(ctx context.Context, p kafkaread.Partition) (ka
 	return m.topic(p.Topic).Offsets(ctx, p)
 }
 
+func (m deadLetterModel) Ends(ctx context.Context, topic string) ([]int64, error) {
+	return m.topic(topic).Ends(ctx, topic)
+}
+
 func (m deadLetterModel) Read(ctx context.Context, p kafkaread.Partition, offsets kafkaread.Range, visit func(kafkaread.Record) error) error {
 	return m.topic(p.Topic).Read(ctx, p, offsets, visit)
 }

@@ -59,17 +59,14 @@ func (l *lateLetters) read(ctx context.Context) error {
 		return nil
 	}
 	cfg := l.redrive.cfg
-	partitions, err := cfg.deadLetterPartitions(ctx)
+	ends, err := cfg.Kafka.Ends(ctx, cfg.DeadLetterTopic)
 	if err != nil {
 		return err
 	}
 	var rec router.Record
-	for _, p := range partitions {
-		offsets, err := cfg.Kafka.Offsets(ctx, p)
-		if err != nil {
-			return err
-		}
-		err = cfg.Kafka.Read(ctx, p, kafkaread.Range{Start: max(offsets.Start, l.next[p.ID]), End: offsets.End}, func(fetched kafkaread.Record) error {
+	for id, end := range ends {
+		p := kafkaread.Partition{Topic: cfg.DeadLetterTopic, ID: int32(id)}
+		err := cfg.Kafka.Read(ctx, p, kafkaread.Range{Start: l.next[p.ID], End: end}, func(fetched kafkaread.Record) error {
 			convert(fetched, &rec)
 			l.unlisted = l.unlisted || (writtenBy(cfg.Connector, &rec) && !l.redrive.census.isListedLater(p, fetched.Offset))
 			return nil
@@ -77,7 +74,7 @@ func (l *lateLetters) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		l.next[p.ID] = offsets.End
+		l.next[p.ID] = end
 	}
 	return nil
 }

@@ -118,3 +118,23 @@ func TestPositionZeroStaysOpenIfAnotherProcessStoresItLast(t *testing.T) {
 	r.requireListed()
 	r.RequireDelivered()
 }
+
+// A redrive that closes position 0 can lock the progress row for 5 s.
+func TestResendWaitsForARedriveToStoreItsDeadLetter(t *testing.T) {
+	t.Parallel()
+	r := newUnnumberedRig(t, replication)
+	r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit).MustEnd(t, 0)
+	r.requireListed()
+	redrive := r.Connect()
+	if _, err := redrive.Exec(t.Context(), `BEGIN; SELECT FROM outbox_relay FOR NO KEY UPDATE`); err != nil {
+		t.Fatal(err)
+	}
+	resend := r.Relay("-resend=position = 0", "-resend.confirm", "-database.url", r.AdminURL())
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity
+		WHERE usename = current_user AND wait_event_type = 'Lock' AND query_start < clock_timestamp() - interval '5 s')`)
+	if _, err := redrive.Exec(t.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	resend.MustEnd(t, exitIntervention)
+	r.requireListed(0)
+}

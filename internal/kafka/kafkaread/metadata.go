@@ -84,6 +84,41 @@ func (r *Reader) Offsets(ctx context.Context, p Partition) (Range, error) {
 	return offsets, nil
 }
 
+// TopicReader adds requests about a whole topic. They are not methods of Reader, because applications can call those.
+type TopicReader struct{ *Reader }
+
+// Ends returns the high watermark of each of a topic's partitions. It needs one request for each leader, however many
+// partitions there are.
+func (r TopicReader) Ends(ctx context.Context, topic string) ([]int64, error) {
+	var ends []int64
+	err := r.retry(ctx, func() error {
+		count, err := r.refreshMetadata(ctx, topic)
+		if err != nil {
+			return err
+		}
+		byLeader := map[string][]Partition{}
+		for id := range int32(count) {
+			p := Partition{Topic: topic, ID: id}
+			byLeader[r.leaders[p]] = append(byLeader[r.leaders[p]], p)
+		}
+		ends = make([]int64, count)
+		for _, led := range byLeader {
+			offsets, err := r.listOffsets(ctx, led, sarama.OffsetNewest)
+			if err != nil {
+				return err
+			}
+			for i, p := range led {
+				ends[p.ID] = offsets[i]
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the end offsets of topic %s: %w", topic, err)
+	}
+	return ends, nil
+}
+
 // OffsetAt returns the first offset whose record has a timestamp of at least the given time, or else the high watermark.
 // The time must not be before 1970.
 func (r *Reader) OffsetAt(ctx context.Context, p Partition, at time.Time) (offset int64, err error) {
@@ -105,24 +140,39 @@ func (r *Reader) OffsetAt(ctx context.Context, p Partition, at time.Time) (offse
 }
 
 func (r *Reader) listOffset(ctx context.Context, p Partition, which int64) (int64, error) {
+	offsets, err := r.listOffsets(ctx, []Partition{p}, which)
+	if err != nil {
+		return 0, err
+	}
+	return offsets[0], nil
+}
+
+// listOffsets takes partitions that have the same leader.
+func (r *Reader) listOffsets(ctx context.Context, partitions []Partition, which int64) ([]int64, error) {
 	req := sarama.NewOffsetRequest(protocol)
-	req.AddBlock(p.Topic, p.ID, which, 1)
+	for _, p := range partitions {
+		req.AddBlock(p.Topic, p.ID, which, 1)
+	}
 	var resp *sarama.OffsetResponse
-	err := r.requestLeader(ctx, p, func(b *sarama.Broker) (err error) {
+	err := r.requestLeader(ctx, partitions[0], func(b *sarama.Broker) (err error) {
 		resp, err = b.GetAvailableOffsets(req)
 		return err
 	})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	block := resp.GetBlock(p.Topic, p.ID)
-	switch {
-	case block == nil:
-		return 0, sarama.ErrIncompleteResponse
-	case block.Err != sarama.ErrNoError:
-		return 0, block.Err
+	offsets := make([]int64, len(partitions))
+	for i, p := range partitions {
+		block := resp.GetBlock(p.Topic, p.ID)
+		switch {
+		case block == nil:
+			return nil, sarama.ErrIncompleteResponse
+		case block.Err != sarama.ErrNoError:
+			return nil, block.Err
+		}
+		offsets[i] = block.Offset
 	}
-	return block.Offset, nil
+	return offsets, nil
 }
 
 // TopicConfig returns the named settings of a topic. It requires the DescribeConfigs ACL.

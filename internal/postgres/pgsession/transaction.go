@@ -20,7 +20,7 @@ const (
 // Tx describes a pinned transaction. The zero value is READ COMMITTED with DefaultTimeout.
 //
 // The server ends the connection if the transaction is idle for IdleLimit, so nothing inside it may
-// wait for Kafka, a timer or the user.
+// wait for Kafka, a timer or the user without a shorter deadline.
 type Tx struct {
 	Isolation pgx.TxIsoLevel
 	ReadOnly  bool
