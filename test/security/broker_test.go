@@ -2,6 +2,7 @@ package security_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -71,7 +73,25 @@ func newBroker(t *testing.T) *cluster {
 		FormatArgs: []string{"--add-scram", scramUser("SCRAM-SHA-256", saslPassword), "--add-scram", scramUser("SCRAM-SHA-512", saslPassword)},
 		JVMFlags:   []string{"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + c.issuer.URL + "/keys"},
 	})
+	c.awaitTLS(t)
 	return c
+}
+
+// awaitTLS makes the broker's first TLS connection. Its JVM loads and compiles the code for that only now, and on a busy
+// machine, that can take longer than -check waits for an answer.
+func (c *cluster) awaitTLS(t *testing.T) {
+	t.Helper()
+	issued := issue(t, c.own, certs.Subject{Name: certSubject})
+	pair, err := tls.X509KeyPair(issued.Certificate, issued.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.at("MTLS")), kgo.DialTLSConfig(&tls.Config{RootCAs: c.own.Pool(), Certificates: []tls.Certificate{pair}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	wait.Until(t, within, "the broker answers over TLS", client.Ping)
 }
 
 // at is the address of the broker's way in of that name.
