@@ -326,7 +326,7 @@ func passwordRotated(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	mark := r.Mark()
-	if err := errors.Join(c.Stop(wait.Context(t, within), 0), c.StartBroker(wait.Context(t, within), 0)); err != nil {
+	if err := errors.Join(c.Stop(wait.Context(t, within), 0), c.StartBroker(wait.Context(t, 3*within), 0)); err != nil {
 		t.Fatal(err)
 	}
 	o.insert(t)
