@@ -27,10 +27,11 @@ const (
 	Sixth   Version = "f54017fa"
 	Seventh Version = "44e88a92"
 	Eighth  Version = "9cb72235"
+	Ninth   Version = "9f39fdb2"
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh, Eighth}
+var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh, Eighth, Ninth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
