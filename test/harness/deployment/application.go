@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
@@ -14,10 +15,10 @@ import (
 
 // The ledger has its own column names, so that the relay does not take it for another outbox.
 const ledgerSQL = `CREATE SCHEMA audit;
-	CREATE TABLE audit.ledger (event uuid PRIMARY KEY, kind text, key text, body jsonb);
+	CREATE TABLE audit.ledger (event uuid PRIMARY KEY, kind text, key text, body jsonb, written timestamptz DEFAULT clock_timestamp());
 	CREATE FUNCTION audit.append() RETURNS trigger LANGUAGE plpgsql AS $$
 	BEGIN
-		INSERT INTO audit.ledger VALUES (NEW.id, NEW.aggregatetype, NEW.aggregateid, NEW.payload);
+		INSERT INTO audit.ledger VALUES (NEW.id, NEW.aggregatetype, NEW.aggregateid, NEW.payload) ON CONFLICT DO NOTHING;
 		RETURN NULL;
 	END $$`
 
@@ -53,6 +54,7 @@ func (d *Deployment) StartWriting() {
 			RowsPerSecond:  rowsPerSecond,
 			RollbackShare:  0.1,
 			SavepointShare: 0.2,
+			DeleteRows:     d.config.DeleteRows,
 			Seed:           d.app.runs,
 		})
 		d.app.loads = append(d.app.loads, writers)
@@ -87,6 +89,31 @@ func (d *Deployment) AwaitWrites() {
 func (d *Deployment) InsertSQL() string {
 	return `INSERT INTO public.outbox (id, aggregatetype, aggregateid, type, payload)
 		VALUES (gen_random_uuid(), '` + d.AggregateType("public") + `', gen_random_uuid(), 'Changed', '{"version": 1}')`
+}
+
+// write runs an INSERT into public.outbox as the application would, and returns the ids of its rows.
+func (d *Deployment) write(insert string, args ...any) (ids []string) {
+	d.t.Helper()
+	ctx := d.Context()
+	d.withConnection(d.Server, func(conn *pgx.Conn) error {
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			err := tx.QueryRow(ctx, `WITH inserted AS (`+insert+` RETURNING id) SELECT array_agg(id::text) FROM inserted`, args...).Scan(&ids)
+			if err == nil && d.config.DeleteRows {
+				_, err = tx.Exec(ctx, `DELETE FROM public.outbox WHERE id::text = ANY ($1)`, ids)
+			}
+			return err
+		})
+	})
+	return ids
+}
+
+// WriteAgain writes every event that was first written at or after a time to public.outbox again, with its id and in
+// its order, unless the table still has its row. Such events arrive after newer ones, so use RequireArrived.
+func (d *Deployment) WriteAgain(since time.Time) {
+	d.t.Helper()
+	d.write(`INSERT INTO public.outbox (id, aggregatetype, aggregateid, type, payload)
+		SELECT event, kind, key, 'Changed', body FROM audit.ledger
+		WHERE written >= $1 AND NOT EXISTS (SELECT FROM public.outbox WHERE id = event) ORDER BY written`, since)
 }
 
 // Committed returns the events that the current primary has committed for the outbox topics.
@@ -130,7 +157,7 @@ func (d *Deployment) Judge() judge.Report {
 	d.t.Helper()
 	d.AwaitWrites()
 	d.StopWriting()
-	last := Query[string](d, d.InsertSQL()+` RETURNING id::text`)
+	last := d.write(d.InsertSQL())[0]
 	if err := d.Consumer.WaitFor(d.Context(), []judge.Committed{{ID: last}}); err != nil {
 		d.t.Fatal(err)
 	}
@@ -161,4 +188,14 @@ func (d *Deployment) RequireDelivered() judge.Report {
 		d.t.Fatal(err)
 	}
 	return report
+}
+
+// RequireArrived is RequireDelivered without the order, for a remedy that sends events late.
+func (d *Deployment) RequireArrived() {
+	d.t.Helper()
+	report := d.Judge()
+	report.Inversions = nil
+	if err := report.AtLeastOnce(); err != nil {
+		d.t.Fatal(err)
+	}
 }

@@ -55,6 +55,9 @@ type Config struct {
 	Options []string
 	// MaxRows bounds the rows of one transaction. The default is 5.
 	MaxRows int
+	// DeleteRows makes the application delete each row in the transaction that inserts it. Under a publication
+	// that includes deletes, Table needs a primary key.
+	DeleteRows bool
 	// FakeKafka replaces the shared broker with an in-process one, for SetKafkaDown.
 	FakeKafka bool
 	// Kafka replaces the shared broker with a cluster of the test's own.

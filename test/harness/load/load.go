@@ -28,6 +28,10 @@ type Config struct {
 	PayloadBytes   int      // about the size of a payload. Defaults to 100
 	LargestPayload int      // sizes are drawn from PayloadBytes to this, each order of magnitude alike; 0 = all PayloadBytes
 
+	// DeleteRows deletes each row in the transaction that inserts it, as Debezium's usual writer does. The events then
+	// exist only in the WAL, so ReadTable finds none of them.
+	DeleteRows bool
+
 	RollbackShare  float64 // of transactions, 0 to 1
 	SavepointShare float64 // of the parts of a transaction (1 to 4), and of the halves of such parts, 0 to 1; half of these savepoints are rolled back
 	HugeShare      float64 // of transactions, 0 to 1: these have up to HugeRows rows

@@ -142,12 +142,29 @@ func (t *transaction) insert(ctx context.Context, tx pgx.Tx, n int) error {
 	if t.load.config.DefaultIDs {
 		idColumn, idValue = "", ""
 	}
-	_, err := tx.Exec(ctx, `INSERT INTO outbox (`+idColumn+`aggregatetype, aggregateid, type, payload)
-		SELECT `+idValue+`aggregatetype, aggregateid, 'Changed', payload::jsonb
+	insert := `INSERT INTO outbox (` + idColumn + `aggregatetype, aggregateid, type, payload)
+		SELECT ` + idValue + `aggregatetype, aggregateid, 'Changed', payload::jsonb
 		FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY r (aggregatetype, aggregateid, payload, n)
-		ORDER BY n`, kinds, ids, payloads)
-	if err != nil {
+		ORDER BY n`
+	if t.load.config.DeleteRows {
+		return insertAndDelete(ctx, tx, insert, kinds, ids, payloads)
+	}
+	if _, err := tx.Exec(ctx, insert, kinds, ids, payloads); err != nil {
 		return fmt.Errorf("insert %d rows: %w", n, err)
+	}
+	return nil
+}
+
+// insertAndDelete runs the INSERT, and then deletes its rows by their ids, which must be UUIDs.
+func insertAndDelete(ctx context.Context, tx pgx.Tx, insert string, kinds, keys, payloads []string) error {
+	var ids []string
+	err := tx.QueryRow(ctx, `WITH inserted AS (`+insert+` RETURNING id) SELECT array_agg(id::text) FROM inserted`,
+		kinds, keys, payloads).Scan(&ids)
+	if err == nil {
+		_, err = tx.Exec(ctx, `DELETE FROM outbox WHERE id = ANY ($1::text[]::uuid[])`, ids)
+	}
+	if err != nil {
+		return fmt.Errorf("insert and delete %d rows: %w", len(kinds), err)
 	}
 	return nil
 }
