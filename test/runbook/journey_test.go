@@ -39,6 +39,8 @@ func TestNewUsersJourney(t *testing.T) {
 	j.stopPrograms()
 	j.Await(`SELECT NOT active FROM pg_replication_slots`)
 	j.next()
+	j.Await(`SELECT NOT EXISTS (SELECT FROM pg_replication_slots)`)
+	j.next()
 	j.Await(`SELECT to_regrole('outbox_relay') IS NULL`)
 }
 

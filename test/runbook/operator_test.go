@@ -26,6 +26,8 @@ var procedures = map[string]func(*testing.T, *section){
 	manualRecovery:              testManualRecovery,
 	"OutboxRelaySlotCreated":    testSlotCreated,
 	withoutRecovery:             testGrantSelect,
+	deletingWriters:             testLostSlotOfDeletingWriters,
+	draining:                    testDrain,
 	missingEvents:               testSlotReplaced,
 	"OutboxRelaySlotInDanger":   testRaiseWALLimit,
 	"Ending a long transaction": testEndLongTransaction,
@@ -51,6 +53,17 @@ func findSection(t *testing.T, heading string) *section {
 	i := slices.IndexFunc(sections, func(s *section) bool { return s.heading == heading })
 	if i < 0 {
 		t.Fatalf("the runbook has no section %q", heading)
+	}
+	return sections[i]
+}
+
+// pageSection returns a section of any page in docs.
+func pageSection(t *testing.T, page, heading string) *section {
+	t.Helper()
+	sections := readPage(t, "../../docs/"+page)
+	i := slices.IndexFunc(sections, func(s *section) bool { return s.heading == heading })
+	if i < 0 {
+		t.Fatalf("%s has no section %q", page, heading)
 	}
 	return sections[i]
 }

@@ -240,6 +240,7 @@ func (o *production) removeRelay() {
 	requireWords(o.t, output, "view obstacle depends")
 	o.Exec(`DROP VIEW obstacle`)
 	o.next()
+	o.next() // the publication and the role
 	if left, kept := deployment.Query[string](o.Deployment, remainsSQL), deployment.Query[int](o.Deployment, rows); left != ownComment || kept != rowsBefore {
 		o.t.Errorf("%q remains, and the outbox has %d of %d rows", left, kept, rowsBefore)
 	}

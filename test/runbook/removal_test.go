@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 )
@@ -18,13 +20,27 @@ const (
 	noRelaySessionsSQL = `SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE usename = 'outbox_relay')`
 )
 
-// removalScript returns the script of "Removing the relay" for a slot.name.
+const (
+	removal     = "Removing the relay"
+	unknownSlot = "no relay in this database has this slot.name"
+)
+
+// removalBlock returns the block of the removal recipe that has a variable, and sets variables, each as name=value.
+func removalBlock(t *testing.T, variable string, values ...string) string {
+	t.Helper()
+	blocks := pageSection(t, "recipes.md", removal).blocks
+	script := blocks[slices.IndexFunc(blocks, func(b block) bool { return strings.Contains(b.text, "-v "+variable+"=") })].text
+	for _, value := range values {
+		name, _, _ := strings.Cut(value, "=")
+		script = strings.Replace(script, "-v "+name+"=outbox_relay", "-v "+value, 1)
+	}
+	return script
+}
+
+// removalScript returns the script that drops the slot and the state of a slot.name.
 func removalScript(t *testing.T, slot string) string {
 	t.Helper()
-	sections := readPage(t, "../../docs/recipes.md")
-	blocks := sections[slices.IndexFunc(sections, func(s *section) bool { return s.heading == "Removing the relay" })].blocks
-	script := blocks[slices.IndexFunc(blocks, func(b block) bool { return strings.HasPrefix(b.text, "psql ") })].text
-	return strings.Replace(script, "-v slot=outbox_relay", "-v slot="+slot, 1)
+	return removalBlock(t, "slot", "slot="+slot)
 }
 
 func requireRemovalStops(t *testing.T, d *deployment.Deployment, slot, reason string) {
@@ -60,13 +76,105 @@ func TestRemovalOfRelayWithAnotherName(t *testing.T) {
 			for _, slot := range append(c.leftovers, "unrelated") {
 				d.Exec(`SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, slot)
 			}
-			requireRemovalStops(t, d, "outbox_relay", "another slot.name")
-			requireRemovalStops(t, d, "unrelated", "another slot.name")
+			requireRemovalStops(t, d, "outbox_relay", unknownSlot)
+			requireRemovalStops(t, d, "unrelated", unknownSlot)
 
-			d.MustShell(removalScript(t, c.slot))
+			d.MustShell(removalScript(t, c.slot) + removalBlock(t, "publication"))
 			if left := deployment.Query[string](d, remainsSQL); left != "unrelated" {
 				t.Errorf("%q remains, want only the unrelated slot", left)
 			}
 		})
+	}
+}
+
+func TestRemovalKeepsEvents(t *testing.T) {
+	forBothWriters(t, func(t *testing.T, config deployment.Config) {
+		config.FakeKafka = true
+		o := newWriterOperator(t, config)
+		accept := o.RejectRecords()
+		o.AwaitWrites()
+		o.StopWriting()
+		o.requireDrainWaits()
+		accept()
+		o.visit(draining)
+		o.pending = pageSection(t, "recipes.md", removal).blocks
+		if audit := o.take(); !config.DeleteRows {
+			o.MustShell(audit.text)
+		}
+		o.relay.Stop(t)
+		o.Await(noRelaySessionsSQL)
+		o.next()
+		o.requireRemains("publication role")
+		o.next()
+		o.requireRemains("")
+		o.take() // the dead-letter topic
+		o.requireArrivedAlready()
+	})
+}
+
+// A migrated relay has Debezium's names, and another connector shares its role and its publication.
+func TestRemovalAfterMigration(t *testing.T) {
+	t.Parallel()
+	for name, setUp := range map[string]bool{"after -setup": true, "without -setup": false} {
+		t.Run(name, func(t *testing.T) {
+			forBothWriters(t, func(t *testing.T, config deployment.Config) {
+				config.FakeKafka = true
+				if !setUp && !config.DeleteRows {
+					config.Options = nil // slot recovery needs the setup
+				}
+				config.Options = append(config.Options, "slot.name=debezium", "publication.name=dbz_publication", "database.user=Debezium")
+				o := &operator{Deployment: deployment.New(t, config), t: t}
+				o.Exec(`ALTER ROLE outbox_relay RENAME TO "Debezium"; ALTER PUBLICATION outbox_relay RENAME TO dbz_publication`)
+				o.Exec(`SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{debezium,orders}'::name[]) name`)
+				if setUp {
+					o.SetUp()
+				}
+				neighbor := o.Connect().Config()
+				neighbor.User = "Debezium"
+				conn, err := pgx.ConnectConfig(o.Context(), neighbor)
+				o.must(err)
+				defer func() { o.must(conn.Close(o.Context())) }()
+				o.relay = o.Relay().Streaming(t)
+				o.begin()
+
+				o.StopWriting()
+				o.MustShell(strings.Replace(findSection(t, draining).blocks[0].text, "'outbox_relay'", "'debezium'", 1))
+				o.relay.Stop(t)
+				o.Await(`SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^outbox-')`)
+				o.MustShell(removalBlock(t, "slot", "slot=debezium", "role=Debezium"))
+				o.requireRemains("orders publication")
+				_, err = conn.Exec(o.Context(), `SELECT pg_logical_slot_peek_binary_changes('orders', NULL, NULL,
+					'proto_version', '1', 'publication_names', 'dbz_publication')`)
+				o.must(err)
+				o.requireArrivedAlready()
+
+				o.MustShell(removalBlock(t, "publication", "publication=dbz_publication", "role=Debezium"))
+				o.requireRemains("orders")
+			})
+		})
+	}
+}
+
+func TestRemovalLeavesAnotherRelay(t *testing.T) {
+	t.Parallel()
+	o := newWriterOperator(t, deployment.Config{FakeKafka: true})
+	second := []string{"-slot.name=second", "-publication.name=second", "-database.user=second", "-table.include.list=public.invoices"}
+	o.SetUp(second...)
+	relay := o.Relay(second...).Streaming(t)
+	relay.AwaitSlot(t)
+	relay.Stop(t)
+	o.Await(`SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE usename = 'second')`)
+	before := deployment.Query[string](o.Deployment, `SELECT obj_description('outbox'::regclass, 'pg_class')`)
+
+	o.MustShell(removalBlock(t, "slot", "slot=second", "role=second") + removalBlock(t, "publication", "publication=second", "role=second"))
+	o.requireRemains("outbox_relay publication role outbox_pruner outbox_relay " + before)
+	o.Await(`SELECT array_agg(name) = '{outbox_relay}' FROM outbox_relay`)
+	o.RequireDelivered()
+}
+
+func (o *operator) requireRemains(want string) {
+	o.t.Helper()
+	if left := deployment.Query[string](o.Deployment, remainsSQL); left != want {
+		o.t.Fatalf("%q remains, want %q", left, want)
 	}
 }
