@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 )
@@ -20,7 +19,7 @@ func recoveryInEffect(ctx context.Context, s *settings.Settings) (bool, error) {
 	}
 	source.Replication, source.Polling = s.Connection(), s.Polls()
 	state, err := source.Inspect(ctx)
-	if errors.As(err, new(*pgconn.PgError)) && !errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, progress.ErrUnreadable) {
+	if pgsession.IsQueryError(err) && !errors.Is(err, progress.ErrUnreadable) {
 		return false, fmt.Errorf("find out whether slot recovery is set up: %w", err)
 	}
 	return err == nil && state.Recover, nil
