@@ -39,11 +39,10 @@ type Claim struct {
 func (s Store) Claim(ctx context.Context, conn *pgx.Conn, c Claim) (rows int64, _ error) {
 	sql, limit := ownSQL, c.Limit.String()
 	if c.Migrated {
-		sql += `, slot_seen = ` + replication.Literal(limit)
 		if s.Recover && !c.Discard {
-			sql += keepCheckpointSQL
+			sql += `, slot_seen = greatest(` + replication.Literal(limit) + `, ` + s.earlierLimitSQL() + `)` + keepCheckpointSQL
 		} else {
-			sql += discardCheckpointSQL
+			sql += `, slot_seen = ` + replication.Literal(limit) + discardCheckpointSQL
 		}
 	}
 	tag, err := conn.Exec(ctx, s.fill(sql+ownedRowsSQL), s.Relay, s.Owner, SlotRowName(s.Relay), c.All, c.WalSender, limit)
@@ -51,4 +50,11 @@ func (s Store) Claim(ctx context.Context, conn *pgx.Conn, c Claim) (rows int64, 
 		return 0, fmt.Errorf("update %s: %w", s.Table, err)
 	}
 	return tag.RowsAffected(), nil
+}
+
+// earlierLimitSQL is the limit that an earlier stream stored on the same server, or NULL. A crash or a failover can set the
+// slot back. If a claim then lowered the limit, the delivered events in between would count as unsent, and as lost once pruned.
+func (s Store) earlierLimitSQL() string {
+	sameServer := replication.Literal(historyMarker + parseHistory(s.Owner).SystemID + " ")
+	return `CASE WHEN checkpoint_at IS NOT NULL AND strpos(owner, ` + sameServer + `) > 0 AND slot_seen <= pg_current_wal_insert_lsn() THEN slot_seen END`
 }

@@ -32,6 +32,7 @@ type view struct {
 
 	recovers      bool // slot recovery is on
 	recovery      Recovery
+	searching     bool // see Status.Searching
 	switchBlocked error
 	heldBack      string // why the server waits for a standby
 	heldBackAt    time.Time
@@ -59,6 +60,8 @@ func (b *board) update(change func(*view)) {
 func (b *board) attach(reader describer, c Consumer) {
 	b.update(func(v *view) { v.reader, v.consumer, v.openedAt = reader, c, time.Now() })
 }
+
+func (b *board) setSearching(running bool) { b.update(func(v *view) { v.searching = running }) }
 
 func (b *board) detach() {
 	b.update(func(v *view) {

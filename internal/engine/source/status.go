@@ -33,6 +33,8 @@ type Status struct {
 	OldestHeld  time.Time `json:"-"` // commit time of an event that waits for its transaction to be visible
 	// UnreceivedSince is when the server had written the oldest WAL that the stream has not received, or zero.
 	UnreceivedSince time.Time `json:"-"`
+	// Searching reports that the slot is being searched for deleted rows, before a slot recovery.
+	Searching bool `json:"-"`
 }
 
 // Switch is a mode switch that has not completed.
@@ -95,7 +97,7 @@ type Polling struct {
 // Status returns the current state without blocking.
 func (m *Manager) Status() Status {
 	v := m.board.read()
-	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress}
+	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress, Searching: v.searching}
 	if v.mode != m.cfg.Mode {
 		s.Switch = &Switch{To: m.cfg.Mode, Blocked: errorText(v.switchBlocked)}
 	}

@@ -41,6 +41,9 @@ func describe(v *health.Status, now time.Time) Words {
 		return slotGone(v)
 	case v.State == health.PhaseWaitingForSlot:
 		return spare(v)
+	case v.Searching:
+		return Words{Tone: Wait, Title: "Searching the slot for deleted rows.",
+			Detail: "A slot recovery follows. PostgreSQL must first decode the waiting WAL, and a restart would make it begin again."}
 	case !v.LostSince.IsZero() && (v.State == health.PhaseBackingOff || v.State == health.PhaseConnecting):
 		return unconnected(v, now)
 	case v.State == health.PhaseConnecting:

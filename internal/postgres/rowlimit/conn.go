@@ -29,6 +29,14 @@ func Install(config *pgconn.Config, limit int) *Filter {
 // Attach lets Enable find the filter through the open connection.
 func (f *Filter) Attach(conn *pgconn.PgConn) { conn.CustomData()[customDataKey] = f }
 
+// Limit returns the size above which Enable would shrink conn's rows, or 0 if there is none.
+func Limit(conn *pgconn.PgConn) int {
+	if f, ok := conn.CustomData()[customDataKey].(*Filter); ok {
+		return f.limit
+	}
+	return 0
+}
+
 // Enable shrinks the oversized rows that conn receives until disable is called. It does
 // nothing for a connection without a Filter.
 func Enable(conn *pgconn.PgConn) (disable func()) {

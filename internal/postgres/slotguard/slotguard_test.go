@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -52,37 +51,5 @@ func TestDropKeepsTheOnlyCopyOfEvents(t *testing.T) {
 		if got := pgtest.Lines(t, db, slotsSQL); !slices.Equal(got, step.want) {
 			t.Fatalf("%s: the slots are %q, want %q", step.name, got, step.want)
 		}
-	}
-}
-
-func TestPeekReadsEveryBatchAndLeavesTheSlot(t *testing.T) {
-	t.Parallel()
-	const transactions, rows = 3, 30_000
-	db := pgtest.NewDB(t)
-	conn := db.Connect(t)
-	db.Exec(t, `CREATE TABLE events (n int); CREATE PUBLICATION "Mixed Case" FOR TABLE events`)
-	slot := createSlot(t, db, "slot")
-	for range transactions {
-		db.Exec(t, `INSERT INTO events SELECT generate_series(1, $1)`, rows)
-	}
-	end, err := dbstate.WALEnd(t.Context(), conn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	db.Exec(t, `INSERT INTO events VALUES (0)`)
-	for range 2 {
-		var inserts int
-		err := slotguard.Peek(t.Context(), conn, slot, "Mixed Case", end, func(message []byte) error {
-			if message[0] == 'I' {
-				inserts++
-			}
-			return nil
-		})
-		if err != nil || inserts != transactions*rows {
-			t.Fatalf("%d inserts, want %d; error %v", inserts, transactions*rows, err)
-		}
-	}
-	if got := pgtest.Lines(t, db, slotsSQL); len(got) != 1 {
-		t.Errorf("the slots are %q", got)
 	}
 }

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
@@ -26,6 +27,9 @@ import (
 
 const uncheckedMessage = "cannot check the replication slot for events whose rows were deleted"
 
+// uncheckedWarning is for a recovery that starts all the same.
+const uncheckedWarning = uncheckedMessage + "; slot recovery does not send such events"
+
 // warn says, before a recovery starts, that it may lose events.
 func (c *config) warn(message string, cause error) {
 	if c.forecast != nil {
@@ -38,15 +42,30 @@ func (c *config) warn(message string, cause error) {
 // checkDeleted returns an error of class Human if the slot holds an unsent event whose row is gone.
 //
 // If the server rejects the check, as for a slot that it cannot decode, the recovery is the only way to deliver
-// anything. It then starts with a warning.
+// anything. It then starts with a warning. A check that was only interrupted fails, so that it is retried.
 func (c *config) checkDeleted(ctx context.Context, conn *pgx.Conn, publication string, rows []progress.Row, cause progress.RecoveryCause) error {
-	if publication == "" || !anyCheckpoint(rows) {
+	err := c.checkWaiting(ctx, conn, publication, rows, cause)
+	if pgsession.IsRejected(err) {
+		c.warn(uncheckedWarning, err)
 		return nil
 	}
-	err := c.checkWaiting(ctx, conn, publication, rows, cause)
-	if _, rejected := errors.AsType[*pgconn.PgError](err); rejected && !conn.IsClosed() {
-		c.warn(uncheckedMessage+"; slot recovery does not send such events", err)
+	return err
+}
+
+// searchSlot is checkDeleted for a relay. The search takes as long as decoding the backlog, so it is reported.
+func (s *Session) searchSlot(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
+	if s.stream.Publication == "" || !anyCheckpoint(rows) {
 		return nil
+	}
+	if report := s.stream.OnSearch; report != nil {
+		report(true)
+		defer report(false)
+	}
+	started := time.Now()
+	s.cfg.Log.Info().Str("cause", string(cause)).Msg("searching the replication slot for events whose rows were deleted, before a slot recovery")
+	err := s.cfg.checkDeleted(ctx, s.link.conn, s.stream.Publication, rows, cause)
+	if err == nil {
+		s.cfg.Log.Info().Stringer("took", time.Since(started).Round(time.Millisecond)).Msg("the search of the replication slot has ended")
 	}
 	return err
 }
@@ -61,6 +80,9 @@ func (c *config) checkWaiting(ctx context.Context, conn *pgx.Conn, publication s
 		if err := c.requireRows(ctx, conn, &rows[i], waiting.of(rows[i].OID), cause); err != nil {
 			return err
 		}
+	}
+	if waiting.oversized > 0 {
+		c.warn(uncheckedWarning, fmt.Errorf("%d outbox rows are larger than %s; all other rows were checked", waiting.oversized, repair.Option("max.row.size")))
 	}
 	for oid, row := range waiting.filter.rows {
 		if !row.Dropped || len(waiting.positions[oid]) == 0 {
@@ -112,7 +134,10 @@ func (c *config) readWaiting(ctx context.Context, conn *pgx.Conn, publication st
 		h.sentUntil = stored
 	}
 	var decoder replication.Decoder
-	return h, slotguard.Peek(ctx, conn, c.Name, publication, end, func(message []byte) error { return decoder.Decode(message, h) })
+	return h, slotguard.Peek(ctx, conn, c.Name, publication, end, slotguard.Visitor{
+		Message:   func(message []byte) error { return decoder.Decode(message, h) },
+		Oversized: h.countOversized,
+	})
 }
 
 // requireRows returns an error of class Human unless the table has a row at each position.
@@ -154,6 +179,7 @@ type waitingRows struct {
 	counts  bool // the current transaction is not excluded
 	// positions are in commit order. To keep them sorted would take quadratic time for the interleaved rows of concurrent batch jobs.
 	positions map[uint32][]cursor.Range
+	oversized int // events whose positions are unknown
 }
 
 // of returns the positions of a table's unsent events.
@@ -163,11 +189,17 @@ func (w *waitingRows) of(table uint32) (positions cursor.Ranges) {
 }
 
 // outbox returns the table whose progress row covers a relation of the slot, or 0.
-func (w *waitingRows) outbox(rel *schema.Relation) uint32 {
-	if w.filter.rows[rel.OID] != nil {
-		return rel.OID
+func (w *waitingRows) outbox(relation uint32) uint32 {
+	if w.filter.rows[relation] != nil {
+		return relation
 	}
-	return w.filter.outboxOf[rel.OID]
+	return w.filter.outboxOf[relation]
+}
+
+func (w *waitingRows) countOversized(relation uint32) {
+	if w.counts && w.outbox(relation) != 0 {
+		w.oversized++
+	}
 }
 
 func (w *waitingRows) Begin(b replication.Begin) error {
@@ -176,12 +208,12 @@ func (w *waitingRows) Begin(b replication.Begin) error {
 }
 
 func (w *waitingRows) Relation(rel *schema.Relation) (bool, error) {
-	return w.outbox(rel) != 0, nil
+	return w.outbox(rel.OID) != 0, nil
 }
 
 func (w *waitingRows) Insert(rel *schema.Relation, values []schema.Datum) error {
 	position, numbered := w.filter.position(rel, values)
-	table := w.outbox(rel)
+	table := w.outbox(rel.OID)
 	if !w.counts || !numbered || position < 1 || w.filter.rows[table].Covers(position) {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
@@ -73,7 +72,7 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string
 	}
 	if streamed := streamedOnly(slices.Clone(rows)); cause != "" && anyCheckpoint(streamed) {
 		forecast.Recovers, forecast.Refusal = true, c.refusal(ctx, conn, streamed, cause)
-		if !lost && forecast.Refusal == nil {
+		if !lost && forecast.Refusal == nil && publication != "" {
 			c.predictDeleted(ctx, &forecast, publication, streamed, cause)
 		}
 	}
@@ -83,7 +82,7 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string
 	if !lost && len(tracked) < len(rows) && lacksPrivilege(cause, forecast.Refusal) { // the relay stops with the tables' problems
 		return Forecast{Recovers: true}
 	}
-	if _, rejected := errors.AsType[*pgconn.PgError](forecast.Refusal); rejected && !lost { // Session.tolerate streams on
+	if !lost && streamsUnclaimed(forecast.Refusal) {
 		return Forecast{Risk: forecast.Refusal}
 	}
 	if !lost || !forecast.Recovers {

@@ -118,7 +118,7 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
 func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
-	if err := s.cfg.checkDeleted(ctx, s.link.conn, s.stream.Publication, streamedOnly(slices.Clone(rows)), cause); err != nil {
+	if err := s.searchSlot(ctx, streamedOnly(slices.Clone(rows)), cause); err != nil {
 		return err
 	}
 	switched, err := s.cfg.switchToPolling(ctx, s.link.conn, rows, cause)

@@ -15,14 +15,13 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
@@ -49,6 +48,8 @@ type Stream struct {
 	Leaving bool
 	// DeadLetters are stored with the checkpoint. It may be nil.
 	DeadLetters *progress.DeadLetters
+	// OnSearch is called when a search of the slot for deleted rows begins, and when it ends. It may be nil.
+	OnSearch func(running bool)
 
 	ungated bool
 }
@@ -254,11 +255,16 @@ func (s *Session) transact(ctx context.Context, do func(context.Context) error) 
 // retryEvery is how often a session tries again to use a table after a failure.
 const retryEvery = 2 * time.Second
 
-// tolerate returns err if it must end the session. If the server only rejected a statement, the
+// streamsUnclaimed reports whether a stream starts although its claim has failed. After an interrupted query it
+// does not: the slot may lack events, and the next attempt can find that out before newer events overtake them.
+func streamsUnclaimed(err error) bool {
+	return pgsession.IsRejected(err) || pgsession.IsLockTimeout(err)
+}
+
+// tolerate returns err if it must end the session. If only a statement has failed, the
 // stream continues without a limit. That can cost duplicates later, but never a gap.
 func (s *Session) tolerate(err error) error {
-	_, rejected := errors.AsType[*pgconn.PgError](err)
-	if !rejected || s.db.broken() {
+	if !pgsession.IsQueryError(err) || s.db.broken() || (!s.claimed && !streamsUnclaimed(err)) {
 		return err
 	}
 	s.storeErr, s.retryAt = err, time.Now().Add(retryEvery)
