@@ -37,9 +37,9 @@ EXPOSE 9290
 # docker run --read-only --stop-timeout 30.
 STOPSIGNAL SIGTERM
 
-# Healthy means that events flow. The check reads the container's environment, not the arguments of the relay's
-# command line: set another listen address as OUTBOX_RELAY_WEB_LISTEN_ADDRESS. Where an unhealthy container is killed
-# (Swarm, ECS), check -healthcheck.live instead: a relay that waits for Kafka needs no restart. With a standby, check
-# -healthcheck.available, which also passes for a relay that can take over.
-HEALTHCHECK --interval=10s --timeout=6s --start-period=60s --retries=3 CMD ["/usr/local/bin/outbox-relay", "-healthcheck"]
+# Healthy means that events flow, that the relay waits for PostgreSQL to decode a bulk job, or that it is a standby that can
+# take over. The check reads the container's environment, not the arguments of the relay's command line: set another listen
+# address as OUTBOX_RELAY_WEB_LISTEN_ADDRESS. Where an unhealthy container is killed (Swarm, ECS), check only
+# -healthcheck.live: a restart does not help a relay that waits for Kafka or PostgreSQL, and makes decoding start again.
+HEALTHCHECK --interval=10s --timeout=6s --start-period=60s --retries=3 CMD ["/usr/local/bin/outbox-relay", "-healthcheck.available"]
 ENTRYPOINT ["/usr/local/bin/outbox-relay"]

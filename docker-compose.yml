@@ -106,7 +106,7 @@ services:
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
     secrets: [relay_password]
     ports: ["127.0.0.1:9290:9290"]
-    # Its health check is in the image: outbox-relay -healthcheck.
+    # Its health check is in the image: outbox-relay -healthcheck.available.
     depends_on:
       setup: { condition: service_completed_successfully }
       kafka: { condition: service_healthy }

@@ -98,6 +98,11 @@ func TestBulkJobMakesRelayNotReady(t *testing.T) {
 			if code, _, err := procs.Get(d.Context(), leader.Addr, "/livez"); code != http.StatusOK {
 				t.Errorf("/livez returns %d, %v", code, err)
 			}
+			// No other relay could do better, so nothing may replace this one.
+			if _, err := procs.WaitStatus(d.Context(), leader.Addr, "/availablez", http.StatusOK); err != nil {
+				t.Errorf("/availablez: %v", err)
+			}
+			leader.AwaitRed(t, deployment.Timeout, behindReason)
 			if len(d.Consumer.Records()) != 0 {
 				t.Fatal("the event has arrived, so PostgreSQL was not slow enough")
 			}

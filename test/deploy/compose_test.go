@@ -121,6 +121,14 @@ func healthCommand(t *testing.T) []string {
 	return command
 }
 
+// A bulk job fails /readyz, and a platform that restarted the relay for it would make the decoding start again and again.
+func TestImageIsHealthyWhileAvailable(t *testing.T) {
+	t.Parallel()
+	if command := healthCommand(t); len(command) != 2 || command[1] != "-healthcheck.available" {
+		t.Errorf("the image's check is %q", command)
+	}
+}
+
 // healthy runs a check of a container, in its environment, until it is well.
 func healthy(t *testing.T, program string, command, env []string) {
 	t.Helper()

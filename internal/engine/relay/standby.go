@@ -94,12 +94,12 @@ func (r *Relay) pingWhileStandby(ctx context.Context) {
 	}
 }
 
-// Available returns nil if the relay is ready, or is a standby that can take over. Otherwise it
-// returns the text for /availablez.
+// Available returns nil if the relay is ready, only waits for PostgreSQL to decode its WAL, or is a standby
+// that can take over. Otherwise it returns the text for /availablez.
 func (r *Relay) Available() error {
 	status := r.Status()
 	switch {
-	case status.Ready:
+	case status.Ready, status.NotReady == status.Behind: // no other relay would receive the WAL sooner
 		return nil
 	case status.State != health.PhaseWaitingForSlot:
 		return errors.New(status.NotReady)
