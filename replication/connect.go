@@ -17,6 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/password"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 )
@@ -166,8 +167,8 @@ func connectError(config *pgx.ConnConfig, err error) error {
 	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+
-			"upgrade it, connect to PostgreSQL directly or use %s. Remove any other rejected parameter from the connection string",
-			err, repair.Setting("mode", "polling")))
+			"upgrade it, connect to PostgreSQL directly or, %s, use %s. Remove any other rejected parameter from the connection string",
+			err, repair.IfRowsAreKept, repair.Setting("mode", "polling")))
 	}
 	if err = fmt.Errorf("%w%s", err, hint); len(lines) > 0 {
 		err = repair.Command(err, lines...)
@@ -207,6 +208,10 @@ func CloseSQL(conn *pgx.Conn) error { return pgsession.Close(conn) }
 // connectHint says what the operator can do about a connection that failed, with
 // the options' names. The hint may introduce lines for pg_hba.conf.
 func connectHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
+	if role := pgsession.RoleBehindPooler(config.User, err); role != "" {
+		return fmt.Sprintf("; a pooler has passed the login on as role %[1]q, so check that this role exists and has the configured password. "+
+			"To create it, use %[2]s once with the server's direct address, and with %[1]q as the user", role, repair.SetupCommand()) + password.Hint(config.Password), nil
+	}
 	switch Reason(err) {
 	case repair.ReasonAuth:
 		return authHint(config, err)
@@ -237,10 +242,7 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 		kind = "host"
 	}
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
-	switch role := pgsession.RoleBehindPooler(config.User, err); {
-	case role != "":
-		return fmt.Sprintf("; a pooler has passed the login on as role %[1]q, so check that this role exists and has the configured password. "+
-			"To create it, use %[2]s once with the server's direct address, and with %[1]q as the user", role, repair.SetupCommand()), nil
+	switch {
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
 		return fmt.Sprintf("; create the role %q with %s, or set another with %s or in %s",
 			config.User, repair.SetupCommand(), repair.Option("database.user"), repair.Option("database.url")), nil
@@ -259,7 +261,7 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	if config.Password == "" {
 		return "; no password was given: set " + repair.Option("database.password.file") + " or PGPASSWORD. Check that the role has a password" + method, nil
 	}
-	return textfile.SecretHint(config.Password) + "; check the password, that the role exists (" + repair.SetupCommand() + " creates it)" + method, nil
+	return textfile.SecretHint(config.Password) + password.Hint(config.Password) + "; check the password, that the role exists (" + repair.SetupCommand() + " creates it)" + method, nil
 }
 
 // sentIAMToken reports whether the password of a failed connection was an RDS IAM token.
@@ -283,8 +285,9 @@ func tlsHint(config *pgx.ConnConfig, err error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &hostname):
-		return fmt.Sprintf("; use a host name from the server's certificate (%s, now %q), or verify only the CA with %s",
-			repair.Option("database.hostname"), config.Host, repair.Setting("database.sslmode", "verify-ca"))
+		return fmt.Sprintf("; use a host name from the server's certificate (%s, now %q), or verify only the CA: "+
+			"set %s to the server's own CA certificate, together with %s",
+			repair.Option("database.hostname"), config.Host, repair.Option("database.sslrootcert"), repair.Setting("database.sslmode", "verify-ca"))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "; renew the server certificate or the CA certificate (" + repair.Option("database.sslrootcert") +
 			"), or correct this machine's clock"

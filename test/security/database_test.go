@@ -151,6 +151,12 @@ func tlsModes(t *testing.T, d *database) {
 			check(t, test.code, test.option, env, d.args(test.role, test.host, test.args...)...)
 		})
 	}
+	// Anybody can get a certificate from one of the system's CAs, so without a root certificate the host name must match.
+	t.Run("verify-ca without a root certificate", func(t *testing.T) {
+		env := append([]string{"SSL_CERT_FILE=" + d.trust}, byPassword...)
+		check(t, 0, "", env, d.args(d.scramRole, "127.0.0.1", "-database.sslmode", "verify-ca")...)
+		check(t, exitRestart, "set -database.sslrootcert to the server's own CA", env, d.args(d.scramRole, "localhost", "-database.sslmode", "verify-ca")...)
+	})
 	t.Run("server without TLS", func(t *testing.T) {
 		check(t, exitRestart, "-database.sslmode prefer", nil, "-database.url", strings.Replace(pgtest.NewDB(t).DSN, "disable", "require", 1), "-bootstrap.servers", d.bootstrap)
 	})

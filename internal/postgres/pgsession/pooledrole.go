@@ -16,10 +16,17 @@ func RoleBehindPooler(login string, err error) string {
 	const invalidAuthorization = "28" // the class of the SQLSTATE
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
 	end := strings.LastIndexAny(login, LoginSeparators)
-	if !rejected || end < 0 || !strings.HasPrefix(rejection.Code, invalidAuthorization) {
+	if !rejected || end < 0 {
 		return ""
 	}
 	role := login[:end]
+	// Supavisor looks the role up itself, and reports a missing one as an internal error that does not name it.
+	if strings.Contains(rejection.Message, "(EAUTHQUERY) user not found") {
+		return role
+	}
+	if !strings.HasPrefix(rejection.Code, invalidAuthorization) {
+		return ""
+	}
 	if strings.Contains(rejection.Message, `role "`+role+`" does not exist`) ||
 		strings.Contains(rejection.Message, `password authentication failed for user "`+role+`"`) {
 		return role
