@@ -20,11 +20,14 @@ type Function struct {
 	arguments string
 	purpose   string
 	primary   bool // it fails on a standby
+	nonStrict bool // it would run with a NULL argument, and fail
 }
 
 const (
 	noSlot     = "(SELECT NULL::name)"
 	noSnapshot = "(SELECT NULL::pg_snapshot)"
+
+	findDeletedRows = "search the slot for deleted rows before a recovery"
 )
 
 // The functions of each task.
@@ -51,6 +54,8 @@ var (
 	// CheckpointFunctions are needed for slot recovery.
 	CheckpointFunctions = []Function{
 		{name: "pg_current_xact_id", purpose: "store the checkpoint", primary: true},
+		{name: "pg_copy_logical_replication_slot", arguments: noSlot + ", " + noSlot + ", true", purpose: findDeletedRows},
+		{name: "pg_logical_slot_get_binary_changes", arguments: noSlot + ", NULL, NULL", purpose: findDeletedRows, nonStrict: true},
 	}
 	// PassFunctions are those that the pruner calls only in a pass, and not in its check.
 	PassFunctions = []Function{
@@ -61,7 +66,11 @@ var (
 )
 
 func (f Function) sql() string {
-	return "(SELECT count(*) FROM pg_catalog." + f.name + "(" + f.arguments + "))"
+	call := "pg_catalog." + f.name + "(" + f.arguments + ")"
+	if f.nonStrict { // the executor checks the privilege before it finds that no row is wanted
+		call = "(SELECT FROM " + call + " LIMIT 0) unexecuted"
+	}
+	return "(SELECT count(*) FROM " + call + ")"
 }
 
 // RejectedFunctions returns an error for each function that the server rejects. It takes one round trip
