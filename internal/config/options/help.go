@@ -84,7 +84,7 @@ func (s *Set) commonOptions(w io.Writer) {
 		fmt.Fprintln(w, head)
 		wrap(w, o.summary(), "      ")
 	}
-	fmt.Fprintf(w, "\n-help all shows %d more options, the environment variables and the exit codes.\n", len(s.byName)-len(common))
+	fmt.Fprintf(w, "\n-help all shows %d more options and the exit codes, and -help NAME one option.\n", len(s.byName)-len(common))
 }
 
 // sources says where values come from.

@@ -48,7 +48,7 @@ func TestOneMistake(t *testing.T) {
 		{"too small", "-retries=0", `-retries: "0" is less than 1`},
 		{"too great", "-retries=10", `-retries: "10" is greater than 9`},
 		{"bool", "-slot.create=maybe", `-slot.create: "maybe" is neither true nor false`},
-		{"bad help", "-help=maybe", `-help: "maybe" is not one of common, all`},
+		{"bad help", "-help=maybe", `-help: "maybe" is not one of common, all, or the name of an option`},
 		{"milliseconds with unit", "-linger.ms=5s", `-linger.ms: "5s" is not a whole number`},
 		{"milliseconds too many", "-linger.ms=9223372036854775807", "too large"},
 		{"below zero", "-linger.ms=-1", `-linger.ms: "-1" is less than 0s`},

@@ -121,7 +121,7 @@ type Option struct {
 	wrong    bool
 	lacks    bool // the text is no value yet
 
-	alsoAllows func(text string) bool // values besides those in allowed; may be nil
+	namesOption func(text string) bool // if set, the name of an option is allowed too
 
 	alias       bool   // an old name, which holds no value itself
 	deprecation string // advice for users of a deprecated option
@@ -153,10 +153,13 @@ func (o *Option) allow(text string) (string, error) {
 			return value, nil
 		}
 	}
-	if len(o.allowed) > 0 && (o.alsoAllows == nil || !o.alsoAllows(text)) {
-		return "", fmt.Errorf("is not one of %s", strings.Join(o.allowed, ", "))
+	switch {
+	case len(o.allowed) == 0, o.namesOption != nil && o.namesOption(text):
+		return text, nil
+	case o.namesOption != nil:
+		return "", fmt.Errorf("is not one of %s, or the name of an option", strings.Join(o.allowed, ", "))
 	}
-	return text, nil
+	return "", fmt.Errorf("is not one of %s", strings.Join(o.allowed, ", "))
 }
 
 // refusal puts the value in front of the reason, as far as it may be shown. The reason itself may quote the value
