@@ -179,11 +179,13 @@ func (s *session) wayOut(topic, reason string) string {
 	case ReasonTooLarge:
 		return "raise max.request.size here, and max.message.bytes of the topic if that is smaller"
 	case ReasonNoPartition:
-		return fmt.Sprintf("correct the partition column, or add partitions: kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N; a topic that the relay creates needs a positive topic.creation.default.partitions", server, topic)
+		return fmt.Sprintf("correct the partition column, or add partitions: kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N (that moves keys, also those of other producers, and cannot be undone); a topic that the relay creates needs a positive topic.creation.default.partitions", server, topic)
 	case codeName(sarama.ErrInvalidReplicationFactor): // also the answer while brokers are down
 		return "if no broker is down, set " + s.cfg.replicationOption(topic) + " to at most their number"
 	case ReasonTimestamp:
-		return "correct the timestamp column, or see message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic"
+		return "correct the timestamp column, which is read as UTC, so that a local time can be hours ahead; to let the waiting events through, " +
+			"raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the topic, or set its message.timestamp.type=LogAppendTime, " +
+			"which replaces the timestamps of all of its producers"
 	case codeName(sarama.ErrInvalidRecord), codeName(sarama.ErrInvalidMessage):
 		return "a topic with cleanup.policy=compact rejects records without a key; otherwise see the broker's log"
 	}

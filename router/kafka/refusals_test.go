@@ -184,6 +184,7 @@ func TestRefusedLocally(t *testing.T) {
 		{"topic with a space", func(r *router.Record) { r.Topic = "Order Item" }, kafka.ReasonTopicName, "' '"},
 		{"before 1970", func(r *router.Record) { r.Timestamp = -315619200000 }, kafka.ReasonTimestamp, "-315619200000"},
 		{"far future", func(r *router.Record) { r.Timestamp = kafka.MaxTimestamp + 1 }, kafka.ReasonTimestamp, "2262"},
+		{"timestamp's time zone", func(r *router.Record) { r.Timestamp = kafka.MaxTimestamp + 1 }, kafka.ReasonTimestamp, "read as UTC"},
 		{"no such partition", func(r *router.Record) { r.Partition = 3 }, kafka.ReasonNoPartition, "0 to 2"},
 	} {
 		eachWay(t, c.name, func(t *testing.T, deadLetters bool) {

@@ -30,6 +30,8 @@ func IsFatal(err error) bool { return errors.As(err, new(*fatalError)) }
 type Origin struct {
 	Slot   string // empty unless events are read from the WAL
 	Polled bool   // positions are values of the position column, not LSNs
+	// Receipts is set if events have receipts, whose fingerprints depend on the dead-letter topic.
+	Receipts bool
 }
 
 func (o Origin) position(at pglogrepl.LSN) string {
@@ -51,8 +53,12 @@ func (o Origin) Rejected(record *kafka.RecordError) error {
 func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
 	advice := "\nIf an option or a setting of Kafka is the cause, correct it and restart; the event is kept."
 	if canDeadLetter {
+		if o.Receipts {
+			advice += "\nAdding a dead-letter topic now duplicates the events that precede this one in its transaction, despite " + repair.Option("transactional.id") + "."
+		}
 		advice += "\nTo send such events to a dead-letter topic, restart with:\n\t" +
-			repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String()
+			repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String() +
+			"\nA dead letter can be resent only while its row exists."
 	}
 	if options := o.skipOptions(at, id); len(options) > 0 {
 		advice += "\nTo skip this event, so that it is never sent, restart once with:\n\t" + options.String()

@@ -59,6 +59,16 @@ func TestPollingAdviceUsesPositions(t *testing.T) {
 	}
 }
 
+func TestDeadLetterAdviceWarnsOfDuplicatesOnlyWithReceipts(t *testing.T) {
+	t.Parallel()
+	for _, receipts := range []bool{true, false} {
+		err := newFixture(t, pipeline.Origin{Slot: "s", Receipts: receipts}, pipeline.Options{}).insertUnroutable(t, "7")
+		if strings.Contains(fmt.Sprint(err), "duplicates the events that precede") != receipts {
+			t.Errorf("with receipts %t: %v", receipts, err)
+		}
+	}
+}
+
 func TestParsePlace(t *testing.T) {
 	t.Parallel()
 	if got, err := pipeline.ParsePlace("16/B374D848#2"); err != nil || got.String() != "16/B374D848#2" {
