@@ -163,6 +163,18 @@ func TestSetupJobSharesTheConfiguration(t *testing.T) {
 	}
 }
 
+// The schemas of Kubernetes 1.27 and 1.28 require onPodConditions. Beside onExitCodes, the server accepts only an empty list.
+func TestFailureRulesFitEveryAcceptedKubernetes(t *testing.T) {
+	t.Parallel()
+	for name, m := range map[string]*manifests{"helm": renderValues(t, "{setup: {enabled: true}, pruner: {enabled: true}}"), "kustomize": overlay(t)} {
+		for _, rule := range slices.Concat(m.job.Spec.PodFailurePolicy.Rules, m.cronJob.Spec.JobTemplate.Spec.PodFailurePolicy.Rules) {
+			if rule.OnPodConditions == nil || len(rule.OnPodConditions) > 0 || rule.OnExitCodes == nil {
+				t.Errorf("%s: got the rule %#v", name, rule)
+			}
+		}
+	}
+}
+
 // Values files for earlier charts name the pruner's role, and rely on the default for its password.
 func TestChartKeepsThePrunersOwnRole(t *testing.T) {
 	t.Parallel()

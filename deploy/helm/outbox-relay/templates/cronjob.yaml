@@ -16,6 +16,7 @@ spec:
       podFailurePolicy:
         rules:
           - action: FailJob
+            onPodConditions: [] # the schemas of Kubernetes 1.27 and 1.28 require the field
             onExitCodes: { operator: In, values: [2, 3] }
       template:
         metadata:
