@@ -35,7 +35,7 @@ func main() {
 	}
 }
 
-// run serves POST /orders/ID and the relay's status page, until ctx is done or a part fails. Every replica runs all of it.
+// run serves POST /orders/ID and the relay's status page, until ctx is done or the server fails. Every replica runs all of it.
 func run(ctx context.Context, config outboxrelay.Config, adminURL, address string) error {
 	if err := outboxrelay.Setup(ctx, config, adminURL); err != nil {
 		return err
@@ -48,22 +48,15 @@ func run(ctx context.Context, config outboxrelay.Config, adminURL, address strin
 	if _, err := pool.Exec(ctx, ordersTable); err != nil {
 		return fmt.Errorf("create the orders table: %w", err)
 	}
-	relay, err := outboxrelay.New(config)
-	if err != nil {
-		return err
-	}
-	pruner, err := outboxrelay.NewPruner(config)
-	if err != nil {
-		return err
-	}
 	mux := http.NewServeMux()
 	mux.Handle("POST /orders/{id}", ordersHandler(pool))
-	mux.Handle("/outbox/", http.StripPrefix("/outbox", relay.Handler()))
 	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return relay.Run(ctx) })
-	group.Go(func() error { return pruner.Run(ctx) })
+	group.Go(func() error {
+		runOutbox(ctx, config, mux) // orders are accepted even if the relay stops, because their events wait in the outbox
+		return nil
+	})
 	group.Go(func() error {
 		if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
 			return err

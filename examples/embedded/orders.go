@@ -19,6 +19,8 @@ var relayOptions = map[string]string{
 	"table.field.event.headers":         "headers",
 	"table.fields.additional.placement": "type:header:eventType",
 	"topic.creation.enable":             "true",
+	"errors.tolerance":                  "all", // one bad row must not stop the relay
+	"errors.deadletterqueue.topic.name": "orders-outbox.dead",
 	"retention":                         "72h",
 }
 

@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,27 +45,67 @@ func TestPlaceOrder(t *testing.T) {
 	}
 }
 
-func TestOrderReachesKafka(t *testing.T) {
-	db := pgtest.NewDB(t)
+// service is a running example.
+type service struct {
+	t       *testing.T
+	db      *pgtest.DB
+	brokers string
+	address string
+}
+
+// startService runs the example with further options, and requires a clean shutdown when the test ends.
+func startService(t *testing.T, options map[string]string) *service {
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	ports, err := freeport.Pick(1)
 	must(t, err)
-	address := fmt.Sprint("127.0.0.1:", ports[0])
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+	s := &service{t: t, db: pgtest.NewDB(t), brokers: brokers, address: fmt.Sprint("127.0.0.1:", ports[0])}
+	config := outboxrelay.Config{DatabaseURL: s.db.DSN, Brokers: []string{brokers}, Options: maps.Clone(relayOptions)}
+	maps.Copy(config.Options, options)
 	done := make(chan error, 1)
-	config := outboxrelay.Config{DatabaseURL: db.DSN, Brokers: []string{brokers}, Options: relayOptions}
-	go func() { done <- run(ctx, config, "", address) }()
-	_, err = procs.WaitStatus(wait.Context(t, time.Minute), address, "/outbox/readyz", http.StatusOK)
-	must(t, err)
+	go func() { done <- run(t.Context(), config, "", s.address) }()
+	t.Cleanup(func() { must(t, <-done) })
+	return s
+}
 
-	response, err := http.Post("http://"+address+"/orders/42", "", nil)
-	must(t, err)
-	must(t, response.Body.Close())
-	record := kafkatest.Read(t, []string{brokers}, kafkatest.Count(1), "outbox.event.order")[0]
+// await waits until the relay's /readyz has a text.
+func (s *service) await(text string) {
+	s.t.Helper()
+	wait.Until(s.t, time.Minute, "/readyz says "+text, func(ctx context.Context) error {
+		_, body, err := procs.Get(ctx, s.address, "/outbox/readyz")
+		if err == nil && !strings.HasPrefix(string(body), text) {
+			err = errors.New(string(body))
+		}
+		return err
+	})
+}
+
+func (s *service) order(id string) {
+	s.t.Helper()
+	response, err := http.Post("http://"+s.address+"/orders/"+id, "", nil)
+	must(s.t, err)
+	must(s.t, response.Body.Close())
+	if response.StatusCode != http.StatusCreated {
+		s.t.Fatalf("the order got %s", response.Status)
+	}
+}
+
+const unsendableEvent = `INSERT INTO outbox (aggregatetype, aggregateid, type, payload) VALUES ('no topic', '1', 'Placed', '{}')`
+
+func TestOrderReachesKafkaAfterAnUnsendableEvent(t *testing.T) {
+	s := startService(t, nil)
+	s.await("ok")
+	s.db.Exec(t, unsendableEvent)
+	s.order("42")
+	record := kafkatest.Read(t, []string{s.brokers}, kafkatest.Count(1), "outbox.event.order")[0]
 	if string(record.Key) != "42" || kafkatest.Header(record, "channel") != "web" {
 		t.Errorf("got key %s with headers %s", record.Key, record.Headers)
 	}
-	stop()
-	must(t, <-done)
+}
+
+func TestOrdersAreAcceptedAfterTheRelayHasStopped(t *testing.T) {
+	s := startService(t, map[string]string{"errors.tolerance": "none", "errors.deadletterqueue.topic.name": ""})
+	s.await("ok")
+	s.db.Exec(t, unsendableEvent)
+	s.await("not streaming (ended)")
+	s.order("42")
 }

@@ -3,16 +3,21 @@ package shop
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/errgroup"
 
 	outboxrelay "github.com/outbox-relay/outbox-relay"
 	"github.com/outbox-relay/outbox-relay/outboxtest"
@@ -54,18 +59,34 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 	defer stop()
 	config := newConfig(os.Getenv("SERVICE_URL"), []string{os.Getenv("BROKERS")})
 	config.Options["retention"], config.Options["pruner.interval"] = "0s", "1s"
-	mux, done := http.NewServeMux(), make(chan error, 1)
-	go func() { done <- runOutbox(ctx, config, "", mux) }()
-	for ready := false; !ready; {
-		select {
-		case err := <-done:
-			t.Fatalf("the relay stopped: %v", err)
-		case <-time.After(20 * time.Millisecond):
+	must(t, outboxrelay.Setup(ctx, config, ""))
+
+	// The first relay ends with an error that may be transient, because the server has no TLS. The next one reads the file again.
+	file := filepath.Join(t.TempDir(), "outbox.conf")
+	must(t, os.WriteFile(file, []byte("database.sslmode=require\n"), 0o600))
+	config.Options["config"] = file
+	mux, done := http.NewServeMux(), make(chan struct{})
+	go func() {
+		defer close(done)
+		runOutbox(ctx, config, mux)
+	}()
+	awaitReadyz := func(text string) {
+		for {
+			select {
+			case <-done:
+				t.Fatal("runOutbox has returned")
+			case <-time.After(20 * time.Millisecond):
+			}
+			response := httptest.NewRecorder()
+			mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/outbox/readyz", nil))
+			if strings.HasPrefix(response.Body.String(), text) {
+				return
+			}
 		}
-		response := httptest.NewRecorder()
-		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/outbox/readyz", nil))
-		ready = response.Code == http.StatusOK
 	}
+	awaitReadyz("not streaming (ended)")
+	must(t, os.WriteFile(file, []byte("database.sslmode=disable\n"), 0o600))
+	awaitReadyz("ok")
 	conn := connect(t, config.DatabaseURL)
 	for _, order := range []string{"42", "43"} {
 		must(t, pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return payOrder(ctx, tx, order) }))
@@ -85,5 +106,5 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 		must(t, conn.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM outbox WHERE aggregateid = '42') FROM pg_sleep(0.1)`).Scan(&pruned))
 	}
 	stop()
-	must(t, <-done)
+	<-done
 }
