@@ -180,7 +180,7 @@ tests:
           - exp_labels: { severity: critical, slot: s, state: lost }
             exp_annotations:
               summary: Slot s is lost
-              description: &lost Events committed since the slot's last confirmed position are not in Kafka until recovery completes.
+              description: &lost Events committed since the slot's last confirmed position are not in Kafka until recovery completes. Writers that delete their rows lose every event until there is a new slot.
               runbook_url: &lost_page https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
           - exp_labels: { severity: critical, slot: t, state: missing }
             exp_annotations: { summary: Slot t is missing, description: *lost, runbook_url: *lost_page }
@@ -295,7 +295,7 @@ tests:
           - exp_labels: { severity: warning, job: outbox-relay, instance: a, slot: s }
             exp_annotations:
               summary: The relay on a created slot s
-              description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
+              description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true, which cannot see deleted rows.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
       - { eval_time: 70m, alertname: OutboxRelaySlotCreated }
 
@@ -311,7 +311,7 @@ tests:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
               summary: Slot s needed an automatic recovery
-              description: The slot was lost or incomplete, and the relay sends the missing events from the outbox table. Expect a few duplicates.
+              description: The slot was lost or incomplete, and the relay sends the missing events whose rows are still in the outbox table. Expect a few duplicates.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotrecovered
       - { eval_time: 71m, alertname: OutboxRelaySlotRecovered }
 
@@ -366,7 +366,7 @@ tests:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
               summary: Slot s could not be recovered if it were lost
-              description: Events still flow, but a failover or upgrade that loses the slot would stop the relay.
+              description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers delete their rows, set slot.recover=false.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunrecoverable
 
   - name: vacuum is held back
@@ -423,7 +423,7 @@ tests:
           - exp_labels: { severity: critical, slot: s }
             exp_annotations:
               summary: Outbox rows of s disappear before they are polled
-              description: Polling cannot deliver rows that the application or a cleanup job has already deleted.
+              description: Polling cannot deliver rows that the application or a cleanup job has already deleted. Read the runbook before you change the mode or drop a slot.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayeventsvanish
 
   - name: a pruner that has its troubles with one table, and none with another
@@ -556,7 +556,7 @@ tests:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
               summary: Slot s has dead letters that were not resent
-              description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters. Until then, the pruner keeps their rows.
+              description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters, which needs their rows. Until then, the pruner keeps those.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayopendeadletters
       - { eval_time: 23m, alertname: OutboxRelayOpenDeadLetters, exp_alerts: *open_dead_letters }
       - { eval_time: 24m, alertname: OutboxRelayOpenDeadLetters, exp_alerts: *open_dead_letters }

@@ -95,6 +95,8 @@ type migration struct {
 	worker    *debezium.Worker
 	types     []string // aggregate types
 	relayRuns int
+	// deleteRows makes the writers delete each row in the transaction that inserts it.
+	deleteRows bool
 }
 
 const migrationSlot = "debezium"
@@ -129,6 +131,7 @@ func (m *migration) write(t *testing.T) (stop func()) {
 	t.Helper()
 	m.load = load.New(load.Config{
 		DSN: m.db.DSN, AggregateTypes: m.types, Keys: 50, RowsPerSecond: rowsPerSecond, RollbackShare: 0.1, SavepointShare: 0.2,
+		DeleteRows: m.deleteRows,
 	})
 	ctx, cancel := context.WithCancel(m.ctx)
 	done := make(chan error, 1)

@@ -31,13 +31,40 @@ func testRaiseWALLimit(t *testing.T, s *section) {
 	o.RequireDelivered()
 }
 
-func testDropRetiredSlot(t *testing.T, s *section) {
-	o := newOperator(t, s, deployment.Config{})
-	o.relay.Stop(t)
-	o.Await(`SELECT NOT active FROM pg_replication_slots`)
-	o.next()
-	o.Await(`SELECT count(*) = 0 FROM pg_replication_slots`)
-	o.AwaitWrites()
+// The limits also apply to the server's other slots, and to the role's other programs.
+func TestLimitsAreNeverLowered(t *testing.T) {
+	t.Parallel()
+	const (
+		walLimit  = `SELECT setting::int FROM pg_file_settings WHERE name = 'max_slot_wal_keep_size' ORDER BY seqno DESC LIMIT 1`
+		roleLimit = `SELECT rolconnlimit FROM pg_roles WHERE rolname = 'outbox_relay'`
+		setWAL    = `ALTER SYSTEM SET max_slot_wal_keep_size = %d`
+		high      = 500_000
+		unlimited = -1
+	)
+	o := &operator{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	production := o.find(pageSection(t, "production.md", "3. Prepare the servers").blocks[0].text, `psql .*`)
+	for _, c := range []struct {
+		script, set, query string
+		before, want       int
+	}{
+		{production, setWAL, walLimit, high, high},
+		{findSection(t, "OutboxRelaySlotInDanger").blocks[0].text, setWAL, walLimit, high, high + 20*1024},
+		{findSection(t, "OutboxRelaySlotInDanger").blocks[0].text, setWAL, walLimit, unlimited, unlimited},
+		{findSection(t, "OutboxRelaySlotUnobserved").blocks[0].text, `ALTER ROLE outbox_relay CONNECTION LIMIT %d`, roleLimit, high, high + 10},
+		{findSection(t, "OutboxRelaySlotUnobserved").blocks[0].text, `ALTER ROLE outbox_relay CONNECTION LIMIT %d`, roleLimit, unlimited, unlimited},
+	} {
+		o.Exec(fmt.Sprintf(c.set, c.before))
+		o.Exec(`SELECT pg_reload_conf()`)
+		if c.set == setWAL {
+			o.Await(`SELECT setting::int = $1 FROM pg_settings WHERE name = 'max_slot_wal_keep_size'`, c.before)
+		}
+		o.MustShell(c.script)
+		if got := deployment.Query[int](o.Deployment, c.query); got != c.want {
+			t.Errorf("the limit %d became %d, want %d, after\n%s", c.before, got, c.want, c.script)
+		}
+	}
+	o.MustShell(production)
+	o.Await(`SELECT current_setting('max_slot_wal_keep_size') = '50GB'`)
 }
 
 func testReleaseSlot(t *testing.T, s *section) {

@@ -18,9 +18,9 @@ import (
 
 // procedures has a test for each section with code blocks. The test must execute all of them.
 var procedures = map[string]func(*testing.T, *section){
-	"How urgent is it?":         testHeadroomQuery,
-	"Raising the size limits":   testRaiseSizeLimits,
-	"OutboxRelayGone":           testDropRetiredSlot,
+	"How urgent is it?":       testHeadroomQuery,
+	"Raising the size limits": testRaiseSizeLimits,
+
 	"Releasing the slot":        testReleaseSlot,
 	"Repairing the publication": testRepairPublication,
 	manualRecovery:              testManualRecovery,

@@ -86,7 +86,7 @@ groups:
           severity: critical
         annotations:
           summary: Slot {{ $labels.slot }} is {{ $labels.state }}
-          description: Events committed since the slot's last confirmed position are not in Kafka until recovery completes.
+          description: Events committed since the slot's last confirmed position are not in Kafka until recovery completes. Writers that delete their rows lose every event until there is a new slot.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
 
       - alert: OutboxRelaySlotInDanger
@@ -171,7 +171,7 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.slot }} has dead letters that were not resent
-          description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters. Until then, the pruner keeps their rows.
+          description: Consumers have not received these events. Fix the cause, and run outbox-relay -resend dead-letters, which needs their rows. Until then, the pruner keeps those.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayopendeadletters
 
       - alert: OutboxRelaySchemaLost
@@ -222,7 +222,7 @@ groups:
           severity: warning
         annotations:
           summary: The relay on {{ $labels.instance }} created slot {{ $labels.slot }}
-          description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true.
+          description: Expected after a first start, a mode switch or an automatic recovery. Otherwise events may be missing; run outbox-relay -verify true, which cannot see deleted rows.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotcreated
 
       - alert: OutboxRelaySlotRecovered
@@ -231,7 +231,7 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.slot }} needed an automatic recovery
-          description: The slot was lost or incomplete, and the relay sends the missing events from the outbox table. Expect a few duplicates.
+          description: The slot was lost or incomplete, and the relay sends the missing events whose rows are still in the outbox table. Expect a few duplicates.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotrecovered
 
       - alert: OutboxRelaySlotUnrecoverable
@@ -241,7 +241,7 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.slot }} could not be recovered if it were lost
-          description: Events still flow, but a failover or upgrade that loses the slot would stop the relay.
+          description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers delete their rows, set slot.recover=false.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunrecoverable
 
       - alert: OutboxRelayModeSwitchPending
@@ -347,7 +347,7 @@ groups:
           severity: critical
         annotations:
           summary: Outbox rows of {{ $labels.slot }} disappear before they are polled
-          description: Polling cannot deliver rows that the application or a cleanup job has already deleted.
+          description: Polling cannot deliver rows that the application or a cleanup job has already deleted. Read the runbook before you change the mode or drop a slot.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayeventsvanish
 
   - name: outbox-pruner
