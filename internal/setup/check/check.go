@@ -46,6 +46,7 @@ func Run(ctx context.Context, c Config) Report {
 	defer cancel()
 	c.Replication.Routable = c.Routable
 	database, cluster := notes{Config: &c, side: "postgresql."}, notes{Config: &c, side: "kafka."}
+	cluster.rowTopics = c.readRowTopics(ctx) // first, because the role's connections may be limited
 	var both sync.WaitGroup
 	both.Go(func() { database.database(ctx) })
 	both.Go(func() { cluster.brokers(ctx) })
@@ -79,12 +80,13 @@ func (n *notes) schemas(ctx context.Context, records []router.Record) {
 		return
 	}
 	n.side = "schema.registry"
-	for _, v := range n.Registry.Check(ctx, n.Targets.Has, records) {
+	for _, v := range n.Registry.Check(ctx, n.mayOwn, records) {
 		if v.Subject == "" {
 			n.judge("", v.Err, "%s is reachable and accepts the credentials", v.Registry)
 			continue
 		}
-		n.judge(".subject", v.Err, "%s accepts the schema", v.Subject)
+		topic := v.Subject[:strings.LastIndex(v.Subject, "-")] // followed by -key or -value
+		n.judgeAsOwned(topic, func() { n.judge(".subject", v.Err, "%s accepts the schema", v.Subject) })
 	}
 }
 
@@ -94,6 +96,8 @@ type notes struct {
 	side    string // begins the names of its checks
 	found   []Finding
 	records []router.Record // with the schemas of the tables
+
+	rowTopics rowTopics
 
 	connected bool // to PostgreSQL
 	verdict   source.Verdict

@@ -31,7 +31,8 @@ func (n *notes) deadLetterRetention(ctx context.Context, reader *kafkaread.Reade
 	if strings.Contains(config[policy], "compact") {
 		n.warn(check, "kafka-configs.sh --alter --entity-type topics --entity-name "+name+" --add-config cleanup.policy=delete",
 			"its cleanup.policy is %s: Kafka keeps only the last dead letter of each key, "+
-				"and without polling or slot recovery, -resend dead-letters cannot find the others", config[policy])
+				"and without polling or slot recovery, -resend dead-letters cannot find the others. %s",
+			config[policy], compactedHazard("errors.deadletterqueue.topic.name"))
 	}
 	ms, err := strconv.ParseInt(config[retention], 10, 64)
 	if err == nil && 0 <= ms && ms < n.RowRetention.Milliseconds() {

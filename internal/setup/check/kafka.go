@@ -14,6 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -37,8 +38,16 @@ func (n *notes) brokers(ctx context.Context) {
 	reader := n.newReader(s.Bootstrap)
 	defer reader.Close()
 	for i := range s.Topics {
-		n.topic(&s.Topics[i])
-		n.rejectingSettings(ctx, reader, &s.Topics[i])
+		t := &s.Topics[i]
+		if t.Err != nil && n.rowTopics.names[t.Name] && n.isEventTopic(t.Name) && !slices.Contains(s.Names, t.Name) {
+			// The rows may be old ones, whose topic was deleted on purpose.
+			n.warn("topic "+t.Name, n.creationRepair(t), "rows of the outbox go to it, but %v", t.Err)
+			continue
+		}
+		n.judgeAsOwned(t.Name, func() {
+			n.topic(t)
+			n.rejectingSettings(ctx, reader, t)
+		})
 	}
 	n.deadLetterRetention(ctx, reader, s)
 	if err != nil {
@@ -80,7 +89,11 @@ func (n *notes) topics() kafka.Topics {
 		}
 	}
 	if n.Targets.Fixed == "" && n.Targets.Affixed {
-		t.Also, t.Trial = n.Targets.Fits, n.trialTopic()
+		routed := slices.DeleteFunc(n.rowTopics.sorted(), func(name string) bool { return slices.Contains(t.Fixed, name) })
+		routed = routed[:min(len(routed), mostTopics)]
+		t.Fixed, t.Most = append(t.Fixed, routed...), mostTopics-len(routed)
+		t.Also = func(name string) bool { return n.rowTopics.names[name] || n.Targets.Has(name) }
+		t.Trial = n.trialTopic()
 	}
 	return t
 }
@@ -126,12 +139,16 @@ func (n *notes) targets(s *kafka.Facts) {
 	}
 	count := 0
 	for _, name := range s.Names {
-		if n.Targets.Fits(name) {
+		if n.rowTopics.names[name] || n.Targets.Has(name) {
 			count++
 		}
 	}
-	pattern := n.Targets.Before + "*" + n.Targets.After
-	if count == 0 && !n.Kafka.TopicCreation.Enable {
+	pattern, which := n.topicPattern(), "topics named "+n.topicPattern()
+	fitsAll := n.Targets.Before+n.Targets.After == ""
+	if fitsAll {
+		which = "they depend on the rows; existing topics that the sampled rows go to"
+	}
+	if count == 0 && !fitsAll && !n.Kafka.TopicCreation.Enable {
 		n.warn("topics", "-topic.creation.enable, or "+n.createCommand(n.Targets.Before+"…"), "no topic is named %s, and missing ones are %s: the first rows may have to wait", pattern, creation)
 		return
 	}
@@ -139,13 +156,21 @@ func (n *notes) targets(s *kafka.Facts) {
 	if count > mostTopics {
 		looked = fmt.Sprintf(", of which %d were checked", mostTopics)
 	}
-	n.ok("topics", "topics named %s: %d%s; missing ones are %s", pattern, count, looked, creation)
+	unread := ""
+	if err := n.rowTopics.err; err != nil {
+		unread = fmt.Sprintf("; some rows could not be sampled for their topics (%s)", replication.Reason(err))
+	}
+	n.ok("topics", "%s: %d%s; missing ones are %s%s", which, count, looked, creation, unread)
 }
 
 // topic judges one topic: whether records get in, and whether they stay.
 func (n *notes) topic(t *kafka.TopicFacts) {
 	check := "topic " + t.Name
 	switch {
+	case t.Err != nil && t.Name == n.trialTopic() && n.creationRepair(t) != "":
+		n.fail(check, fmt.Errorf("%w. On a shared cluster, create the relay's topics yourself, grant them by name and turn off topic.creation.enable "+
+			"instead, because this repair also covers the topics of others that its pattern matches", t.Err), n.creationRepair(t))
+		return
 	case t.Err != nil:
 		n.fail(check, t.Err, n.creationRepair(t))
 		return
@@ -238,4 +263,9 @@ func (n *notes) allowEventTopics(operations ...string) string {
 
 func alter[N int | int64](topic, setting string, value N) string {
 	return fmt.Sprintf("kafka-configs.sh --alter --entity-type topics --entity-name %s --add-config %s=%d", topic, setting, value)
+}
+
+// compactedHazard precedes the repair of one of the relay's own topics that is compacted, as another program's may be on purpose.
+func compactedHazard(option string) string {
+	return "If another program uses this topic, change " + option + " instead, because the policy delete removes its old records"
 }

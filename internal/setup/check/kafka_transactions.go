@@ -49,7 +49,8 @@ func (n *notes) receipts(facts *kafka.TransactionFacts) {
 		n.warn(check, "", "the cluster rejects %s, so the topic will be created with the cluster's default for it", setting)
 	}
 	if strings.Contains(facts.CleanupPolicy, "compact") {
-		n.fail(check, daemon.Configuration(fmt.Errorf("its cleanup.policy is %s, which rejects receipts because they have no key", facts.CleanupPolicy)),
+		n.fail(check, daemon.Configuration(fmt.Errorf("its cleanup.policy is %s, which rejects receipts because they have no key. %s",
+			facts.CleanupPolicy, compactedHazard("transactional.id"))),
 			"kafka-configs.sh --alter --entity-type topics --entity-name "+topic.Name+" --add-config cleanup.policy=delete")
 	}
 	if facts.RetentionMs != "" && facts.RetentionMs != "-1" {

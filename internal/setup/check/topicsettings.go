@@ -95,6 +95,7 @@ func (n *notes) timestampLimits(check, topic string, config topicConfig) {
 		n.warn(check, alter(topic, timestampAfter, defaultTimestampAfter.Milliseconds()),
 			"its %s is %d: the broker rejects records whose timestamp is further ahead of its clock", timestampAfter, ms)
 	case limited && n.RouterOptions.EventTimestamp != "" && n.isEventTopic(topic):
-		n.ok(check, "its %s is %d, so the column %s must not be further in the future", timestampAfter, ms, n.RouterOptions.EventTimestamp)
+		n.ok(check, "its %s is %d, so the column %s must not be further in the future; it is read as UTC, so a local time can be too far ahead",
+			timestampAfter, ms, n.RouterOptions.EventTimestamp)
 	}
 }

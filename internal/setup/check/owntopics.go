@@ -1,0 +1,136 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// A cluster also has other teams' topics, and their names may fit the routing: ${routedByValue} fits every name, and
+// prod.${routedByValue} most. Some repairs cannot be undone, so the outbox's rows decide which topics are the relay's.
+
+// ownership is the reason to take a topic for the relay's.
+type ownership int
+
+const (
+	foreign  ownership = iota // there is none, so it is not judged
+	possible                  // its name fits, so its faults are warnings without a repair
+	likely                    // its name fits a pattern for outboxes, and no row tells more
+	certain                   // an option names it, or a row goes to it
+)
+
+// These bound the cost of finding the topics of the rows.
+const (
+	routedRowsPerTable = 50_000
+	routedRowsTimeout  = 5 * time.Second
+)
+
+// rowTopics are the topics that the newest rows go to.
+type rowTopics struct {
+	names map[string]bool
+	err   error // why some rows could not be read
+}
+
+func (r rowTopics) sorted() []string { return slices.Sorted(maps.Keys(r.names)) }
+
+func (n *notes) ownership(topic string) ownership {
+	affixes := strings.ToLower(n.Targets.Before + n.Targets.After)
+	switch {
+	case n.rowTopics.names[topic] || topic == n.Targets.Fixed || !n.isEventTopic(topic):
+		return certain
+	case !n.Targets.Has(topic):
+		return foreign
+	case len(n.rowTopics.names) == 0 && strings.Contains(affixes, "outbox"):
+		return likely
+	}
+	return possible
+}
+
+func (n *notes) mayOwn(topic string) bool { return n.ownership(topic) != foreign }
+
+func (n *notes) topicPattern() string { return n.Targets.Before + "*" + n.Targets.After }
+
+// judgeAsOwned runs the checks of one topic, and qualifies the faults that they find unless the topic is certainly the relay's.
+func (n *notes) judgeAsOwned(topic string, checks func()) {
+	first := len(n.found)
+	checks()
+	owned := n.ownership(topic)
+	if owned == certain || topic == n.trialTopic() {
+		return
+	}
+	for i := first; i < len(n.found); i++ {
+		f := &n.found[i]
+		if f.Level == OK {
+			continue
+		}
+		f.Message += fmt.Sprintf(". Ignore this if the topic is another service's: it fits %s, but no row was found that goes to it", n.topicPattern())
+		if owned == possible {
+			f.Level, f.Code, f.Repair = Warning, 0, ""
+		}
+	}
+}
+
+// readRowTopics samples the outboxes, if a row's topic follows from one of its values alone.
+func (c *Config) readRowTopics(ctx context.Context) rowTopics {
+	found := rowTopics{names: map[string]bool{}}
+	if !c.Targets.Affixed || c.Replication.Tables.None {
+		return found
+	}
+	err := pgsession.WithConn(ctx, c.Polling.Dial, routedRowsTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		tables, err := eligibility.Find(ctx, conn, c.Polling)
+		if err != nil {
+			return err
+		}
+		for _, t := range tables {
+			err := c.addRowTopics(ctx, conn, t, found.names)
+			if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege { // the other tables may be readable
+				found.err = err
+			} else if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		found.err = err
+	}
+	return found
+}
+
+func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibility.Table, topics map[string]bool) error {
+	rel, err := replication.DescribeTable(ctx, conn, t.OID)
+	if err != nil {
+		return err
+	}
+	route := rel.Index(c.RouterOptions.RouteByField)
+	if route < 0 || c.Routable(rel) != nil { // it may be no outbox, and the verdict reports it
+		return nil
+	}
+	order := ""
+	if t.Position.Indexed && t.Position.Meets(dbstate.ForSetup) {
+		order = "ORDER BY " + replication.Quote(t.Position.Column) + " DESC"
+	}
+	sql := fmt.Sprintf(`SELECT DISTINCT value::text FROM (SELECT %s AS value FROM %s outbox %s LIMIT %d) sample WHERE octet_length(value::text) <= %d`,
+		replication.Quote(rel.Columns[route].Name), t.SQL(), order, routedRowsPerTable, schema.MaxTopicName)
+	return pgsession.Tx{ReadOnly: true, LockTimeout: time.Second}.Run(ctx, conn, func(ctx context.Context) error {
+		var value string
+		return replication.EachRow(ctx, conn, []any{&value}, func() error {
+			if topic := c.Targets.Before + value + c.Targets.After; schema.CheckTopicName(topic) == nil {
+				topics[topic] = true
+			}
+			return nil
+		}, sql)
+	})
+}
