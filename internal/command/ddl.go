@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -26,9 +27,9 @@ func printDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 	case asked.Malformed != nil:
 		return "", asked.Malformed
 	case form == settings.DDLSequence:
-		return schema.DDLSequence, nil
+		return repair.SubscriberComment + schema.DDLSequence, nil
 	case form == settings.DDLInbox:
-		return schema.DDLInbox, nil
+		return repair.SubscriberComment + schema.DDLInbox, nil
 	case form == settings.DDLMigration && asked.Mistakes != nil && !asked.Mistakes.Missing():
 		return "", asked.Mistakes
 	case form == settings.DDLMigration:
@@ -45,9 +46,9 @@ func printDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 	case recovers:
 		return setupDDL(ctx, s, asked)
 	case asked.Value == settings.DDLPartitioned:
-		return schema.DDLPartitioned, nil
+		return repair.SubscriberComment + schema.DDLPartitioned, nil
 	}
-	return schema.DDL, nil
+	return repair.SubscriberComment + schema.DDL, nil
 }
 
 // migration fits the outboxes of the database that the options name, if it can be reached.
@@ -100,8 +101,21 @@ func setupDDL(ctx context.Context, s *settings.Settings, asked *options.InfoErro
 		defer cancel()
 		if err := setup.Inspect(ctx, *s.Polls()); err != nil {
 			note = "-- Could not inspect the database (" + replication.Reason(err) + "), so table names are used exactly as given.\n"
+		} else if note, err = commentOnUnfit(ctx, s); err != nil {
+			note = "-- Could not check whether the tables have the columns of an outbox (" + replication.Reason(err) + ").\n"
 		}
 	}
 	statements, err := setup.SQL()
-	return note + strings.Join(statements, "\n\n"), daemon.Configuration(err)
+	return note + repair.SubscriberComment + strings.Join(statements, "\n\n"), daemon.Configuration(err)
+}
+
+func commentOnUnfit(ctx context.Context, s *settings.Settings) (string, error) {
+	config, err := s.Provision()
+	if err != nil {
+		return "", err
+	}
+	connection := s.Connection()
+	return pgsession.Query(ctx, connection.Dial, inspectTimeout, func(ctx context.Context, conn *pgx.Conn) (string, error) {
+		return provision.CommentOnUnfit(ctx, conn, config)
+	})
 }

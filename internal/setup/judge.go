@@ -117,8 +117,9 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w", program, err))
 	}
 	if wrongPassword {
-		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role, "+
-			`so correct the configured one, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
+		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
+			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
+			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
 	}
 	j.report.Warning("the " + program + " cannot log in from this host, and the setup does not change pg_hba.conf: " + err.Error())
 	return false, ctx.Err()

@@ -80,7 +80,7 @@ func TestSetupFailsOnlyForAConfiguredPassword(t *testing.T) {
 	if out := d.setUp("-database.url '"+withoutPassword+"'", 0, "warning  the relay's login was not tested"); strings.Contains(out, `\password`) {
 		t.Errorf("the setup offers to change a password that it does not know:\n%s", out)
 	}
-	d.setUp("-database.url '"+d.url(d.db.Name, "wrong")+"'", 2, `\password`)
+	d.setUp("-database.url '"+d.url(d.db.Name, "wrong")+"'", 2, "if another service uses this one, configure a new role name", `\password`)
 
 	d.exec("ALTER ROLE " + d.db.Name + "_pruner PASSWORD 'changed'")
 	d.setUp("", 0, unusedPruner, `\password`)

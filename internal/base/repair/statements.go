@@ -26,9 +26,6 @@ func GrantSequence(privileges, sequence, role string) string {
 	return GrantTable(privileges, "SEQUENCE "+sequence, role)
 }
 
-// BypassRLS exempts a role from row-level security.
-func BypassRLS(role string) string { return "ALTER ROLE " + quote(role) + " BYPASSRLS" }
-
 // AllowWrites exempts a role from default_transaction_read_only, which may apply to the administrator too.
 func AllowWrites(database, role string) string {
 	return "BEGIN READ WRITE; ALTER ROLE " + quote(role) + " IN DATABASE " + quote(database) + " SET default_transaction_read_only = off; COMMIT"

@@ -197,8 +197,5 @@ func (t *Table) CheckRowSecurity(role string) error {
 
 // RowSecurityProblem is the error of CheckRowSecurity.
 func RowSecurityProblem(table Name, role string) *repair.Problem {
-	return &repair.Problem{
-		Err: fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", role, table),
-		SQL: []string{repair.BypassRLS(role)},
-	}
+	return repair.BypassRLS(fmt.Errorf("row-level security applies to role %s on %s, and a policy could hide events", role, table), role)
 }

@@ -78,6 +78,9 @@ func ReadTables(ctx context.Context, conn *pgx.Conn, oids []uint32, columns Colu
 	return tables, err
 }
 
+// HasMark reports whether the setup of a relay has recorded its name in the table's comment.
+func (t *Table) HasMark(relay string) bool { return t.state.HasMark(relay) }
+
 // HasColumn reports whether the table has a column of that name.
 func (t *Table) HasColumn(name string) bool { return slices.Contains(t.state.Columns, name) }
 
@@ -90,7 +93,7 @@ func (t *Table) Check(role string) error {
 		return denied(fmt.Errorf("permission denied to prune %s", t.Name),
 			repair.GrantSchema(t.Schema, role), repair.GrantTable(install.TablePrivileges, t.SQL(), role))
 	case s.RowSecurity && !s.Access.HasPolicy:
-		return denied(fmt.Errorf("row-level security hides all rows of %s from this role", t.Name), repair.BypassRLS(role))
+		return hidden(fmt.Errorf("row-level security hides all rows of %s from this role", t.Name), role)
 	}
 	return nil
 }
@@ -107,11 +110,15 @@ func (t *Table) CheckPositions(role string) error {
 			"table %s has no serial or identity column %q; set %s as in the relay",
 			t.Name, position.Column, repair.Option("table.field.position"))
 	case t.RowSecurity:
-		return denied(fmt.Errorf("row-level security may hide undelivered rows of %s from this role", t.Name), repair.BypassRLS(role))
+		return hidden(fmt.Errorf("row-level security may hide undelivered rows of %s from this role", t.Name), role)
 	}
 	return nil
 }
 
 func denied(cause error, statements ...string) error {
 	return replication.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.SQL(cause, statements...))
+}
+
+func hidden(cause error, role string) error {
+	return replication.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.BypassRLS(cause, role))
 }

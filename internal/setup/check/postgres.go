@@ -234,15 +234,19 @@ func (n *notes) warnSetting(name, value, format string, args ...any) {
 // keeping is about what the server does to a slot that nobody reads for long, and to commits
 // that would wait for the relay, and so for Kafka.
 func (n *notes) keeping(f *start.Facts) {
-	if f.Settings["max_slot_wal_keep_size"] == "-1" {
-		n.warnSetting("max_slot_wal_keep_size", "'50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
-			"Set a limit that fits the disk; the slot is invalidated beyond it, so alert on outbox_relay_slot_retained_bytes earlier")
+	if f.Settings[walLimit] == "-1" {
+		n.warnSetting(walLimit, "'50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
+			"Set a limit that fits the disk; the slot is invalidated beyond it, so alert on outbox_relay_slot_retained_bytes earlier. "+
+			"That loses the events whose rows were deleted, and logical messages, so be generous if you have those. "+
+			"The limit applies to every slot of the server, so rely on that alert alone if a standby or another reader must never lose its slot")
 	}
 	if idle := f.Settings["idle_replication_slot_timeout"]; !slices.Contains([]string{"", "0"}, idle) { // only 18 has it
-		n.warnSetting("idle_replication_slot_timeout", "0", "a relay that is stopped for longer than %s s loses its slot, and events with it", idle)
+		n.warnSetting("idle_replication_slot_timeout", "0", "a relay that is stopped for longer than %s s loses its slot, and events with it. "+
+			"The setting applies to every slot of the server, so without it, another program's abandoned slot retains WAL too", idle)
 	}
 	if f.SynchronousTrap(n.Replication.ApplicationName) {
-		n.warnSetting("synchronous_standby_names", "'NAMES OF THE STANDBYS'", "%q counts this relay as a standby: commits would wait for Kafka", f.Settings["synchronous_standby_names"])
+		n.warnSetting("synchronous_standby_names", "'NAMES OF THE STANDBYS'", "%q counts this relay as a standby: commits would wait for Kafka. "+
+			"The setting applies to the whole server, so list every standby and subscriber that commits must still wait for", f.Settings["synchronous_standby_names"])
 		return
 	}
 	n.ok("synchronous_standby_names", "no commit waits for this relay")

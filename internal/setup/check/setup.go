@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -92,13 +93,15 @@ func (n *notes) trackedTables(ctx context.Context, conn *pgx.Conn) error {
 			}
 		}
 	}
-	return n.newColumn(ctx, conn, tables)
+	return errors.Join(n.newColumn(ctx, conn, tables), n.otherReaders(ctx, conn, tables))
 }
+
+func lacksPosition(t *eligibility.Table) bool { return t.Position.Type == "" && !t.Partition }
 
 // newColumn puts a warning before the first repair that would add a position column.
 func (n *notes) newColumn(ctx context.Context, conn *pgx.Conn, tables []*eligibility.Table) error {
 	at := slices.IndexFunc(n.found, runsSetup)
-	lacking := slices.IndexFunc(tables, func(t *eligibility.Table) bool { return t.Position.Type == "" && !t.Partition })
+	lacking := slices.IndexFunc(tables, lacksPosition)
 	if at < 0 || lacking < 0 {
 		return nil
 	}

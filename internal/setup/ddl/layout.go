@@ -154,6 +154,13 @@ func (s *Setup) Relation(name replication.Name, layout Layout) *schema.Relation 
 	return rel
 }
 
+// WithPosition returns a table with the position column that a setup would add, which the relay's options may name.
+func (s *Setup) WithPosition(rel *schema.Relation) *schema.Relation {
+	wider := *rel
+	wider.Columns = append(slices.Clone(rel.Columns), schema.Column{Name: s.Position, TypeOID: bigintType.oid, TypeMod: bigintType.modifier, NotNull: true})
+	return &wider
+}
+
 // SequenceName returns a quoted name for the sequence of a table's position: PostgreSQL's own choice, if that fits.
 func (s *Setup) SequenceName(table replication.Name) string {
 	name := table.Table + "_" + s.Position + "_seq"

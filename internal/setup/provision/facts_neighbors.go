@@ -21,12 +21,13 @@ type neighborFacts struct {
 	otherSlots      []string          // logical slots of this database
 	peers           progress.Peers
 
+	sharedPublications []dbstate.SharedPublication
+
 	// The rest matters only for the tables that the setup creates.
-	widePublications []widePublication
-	defaultWriters   map[string][]string // by schema, or "" for all: the roles that default privileges let write a new table
-	managers         map[string]string   // by schema, or "" for a new one: who manages it, if that role could not alter a new table
-	administrator    string
-	ownerGrants      ownerGrants
+	defaultWriters map[string][]string // by schema, or "" for all: the roles that default privileges let write a new table
+	managers       map[string]string   // by schema, or "" for a new one: who manages it, if that role could not alter a new table
+	administrator  string
+	ownerGrants    ownerGrants
 }
 
 // neighbor is a table that the options do not select.
@@ -37,16 +38,9 @@ type neighbor struct {
 	publishedAny bool // by name, in any publication
 }
 
-// widePublication is another publication that includes future tables.
-type widePublication struct {
-	Name      string
-	AllTables bool
-	Schemas   []string
-}
-
 func (f *Facts) readNeighbors(ctx context.Context, conn *pgx.Conn, c *Config) error {
 	for _, read := range []func(context.Context, *pgx.Conn, *Config) error{
-		f.readUnselected, f.readWidePublications, f.readDefaultWriters, f.readManagers, f.readOwnerGrants, f.readPeers,
+		f.readUnselected, f.readSharedPublications, f.readDefaultWriters, f.readManagers, f.readOwnerGrants, f.readPeers,
 	} {
 		if err := read(ctx, conn, c); err != nil {
 			return err
@@ -97,22 +91,8 @@ func (f *Facts) readUnselected(ctx context.Context, conn *pgx.Conn, c *Config) e
 	return err
 }
 
-func (f *Facts) readWidePublications(ctx context.Context, conn *pgx.Conn, c *Config) error {
-	schemas := `'{}'::text[]`
-	if f.server.Major() >= 15 {
-		schemas = `ARRAY(SELECT nspname::text FROM pg_catalog.pg_publication_namespace s
-			JOIN pg_catalog.pg_namespace n ON n.oid = s.pnnspid WHERE s.pnpubid = p.oid)`
-	}
-	own := ""
-	if c.streams() {
-		own = c.Script.Publication
-	}
-	rows, err := conn.Query(ctx, `SELECT pubname::text, puballtables, `+schemas+`
-		FROM pg_catalog.pg_publication p WHERE pubname <> $1 ORDER BY 1`, own)
-	if err != nil {
-		return err
-	}
-	f.widePublications, err = pgx.CollectRows(rows, pgx.RowToStructByPos[widePublication])
+func (f *Facts) readSharedPublications(ctx context.Context, conn *pgx.Conn, c *Config) (err error) {
+	f.sharedPublications, err = dbstate.SharedPublications(ctx, conn, c.Script.Name, c.Script.Publication)
 	return err
 }
 

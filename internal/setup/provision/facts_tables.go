@@ -10,12 +10,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // table is an existing table, or one to create.
 type table struct {
 	dbstate.Table
 
+	shape      *schema.Relation   // its columns; nil if it is new, or an earlier setup has accepted it
 	candidates []string           // columns that could be the position
 	sequences  []dbstate.Sequence // that an insert draws from, except those of identity columns
 	// unpublished lists those of the table and its inheritance children that the publication lacks.

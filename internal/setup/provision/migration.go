@@ -80,6 +80,10 @@ func migration(c *Config, f *Facts) (string, error) {
 	if len(f.outboxes) > 0 {
 		header = existingOutboxHeader
 	}
+	header += repair.SubscriberComment + c.commentOnUnfit(f.outboxes)
+	if plan.publicationHazard != "" {
+		header += "-- Warning: " + plan.publicationHazard + ".\n"
+	}
 	if plan.guesses != "" {
 		header += "-- Note: " + strings.NewReplacer("\n\t", "\n-- ", "\n", "\n-- ", "\r", " ").Replace(plan.guesses) + "\n"
 	}

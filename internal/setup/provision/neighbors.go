@@ -150,14 +150,31 @@ func (p *planner) warnAboutNewTables() {
 				p.wanted[at].Name, joinNames(similar), repair.Option("table.include.list"))
 		}
 	}
-	for _, pub := range p.widePublications {
-		if tables := p.createdWhere(func(schema string) bool { return pub.AllTables || slices.Contains(pub.Schemas, schema) }); tables != nil {
-			p.warn("publication %s also includes the new %s. A subscriber stops at their first change unless it has them: create them there "+
-				"and refresh its subscription, or limit that publication to the tables that it needs", pub.Name, joinNames(tables))
-		}
-	}
 	p.warnAboutWriters()
 	p.warnAboutOwner()
+}
+
+// warnAboutReaders names the new tables and columns that enter a publication which something else may read.
+func (p *planner) warnAboutReaders() {
+	for _, pub := range p.sharedPublications {
+		if tables := p.createdWhere(pub.GetsNewTable); tables != nil {
+			p.warn("%s", repair.SharedTables(pub.Name, "the new "+joinNames(tables)))
+		}
+		var widened []replication.Name
+		for _, t := range p.widenedTables {
+			if pub.GetsNewColumn(&t.Table) {
+				widened = append(widened, t.Name)
+			}
+		}
+		if widened != nil {
+			p.warn("%s", repair.SharedColumn(pub.Name, "what the setup adds to the columns of "+joinNames(widened)))
+		}
+	}
+	if p.publishedTables != nil && len(p.otherSlots) > 0 {
+		p.warn("%v", repair.ForEveryReader(fmt.Errorf("publication %s is to include %s, and the reader of slot %s may use it too; "+
+			"a subscriber stops at a table that it does not have",
+			p.Script.Publication, joinNames(p.publishedTables), strings.Join(p.otherSlots, " or "))))
+	}
 }
 
 // createdWhere returns the new tables whose schema matches.

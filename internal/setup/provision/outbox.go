@@ -201,6 +201,7 @@ func (p *planner) track(step *Step, t *table) {
 	if !t.isNew() && !t.hasPosition() {
 		step.add(AddColumn, "add the column "+p.Script.Position+" to "+t.String())
 		p.warn("column %s is to be added to %s; %s", p.Script.Position, t, repair.ColumnHazard)
+		p.widenedTables = append(p.widenedTables, t)
 	}
 	// Numbering the rows of a large table would block its writers for too long.
 	start := ddl.Start{FirstIf: p.firstStartSQL(), Adopt: p.joins(t) && (t.hasPosition() || !t.large)}

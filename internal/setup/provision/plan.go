@@ -92,7 +92,8 @@ type Plan struct {
 	// Locked lists the tables that a query would have to wait for.
 	Locked []string
 
-	guesses string // the note about the types of a new outbox's columns, which a migration prints too
+	guesses           string // the note about the types of a new outbox's columns, which a migration prints too
+	publicationHazard string // the warning about the name of a new publication, which a migration prints too
 }
 
 func (p *Plan) add(step *Step) {
@@ -113,12 +114,14 @@ type planner struct {
 	otherPruners []string
 
 	// What earlier steps do.
-	granted        map[privilege]bool
-	createdSchemas map[string]bool
-	createdTables  []replication.Name
-	addsProgress   bool
-	relayIsBlind   bool // the operator is told to exempt the relay's role from row-level security
-	prunerIsBlind  bool // the same for the pruner's role
+	granted         map[privilege]bool
+	createdSchemas  map[string]bool
+	createdTables   []replication.Name
+	widenedTables   []*table           // they get a column
+	publishedTables []replication.Name // they are added to an existing publication
+	addsProgress    bool
+	relayIsBlind    bool // the operator is told to exempt the relay's role from row-level security
+	prunerIsBlind   bool // the same for the pruner's role
 }
 
 // NewPlan compares a database with the configuration. After an error, nothing may be changed.
@@ -129,6 +132,9 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 		p.tracked = p.tracksPositions()
 		p.first = p.isFirstStart()
 		err = errors.Join(p.checkNames(), p.checkLayout(), p.checkNamesAreFree())
+	}
+	if err == nil && !p.offline { // a migration may run after one that changes the columns
+		err = p.checkColumns()
 	}
 	if err != nil {
 		return nil, &replication.Problem{Class: replication.Configuration, Reason: "setup", Err: err}
@@ -148,6 +154,7 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	}
 	p.checkProgressAccess()
 	p.warnAboutNewTables()
+	p.warnAboutReaders()
 	p.warnAboutRename()
 	p.suggestSelectGrants()
 	p.describeResult()
@@ -197,8 +204,8 @@ func (p *planner) checkServer() {
 		case problem.About == "version":
 			p.addProblem(problem.Err)
 		case problem.About == "wal_level" && p.streams():
-			p.addProblem(fmt.Errorf("%w; or use %s, which needs no change of the server",
-				problem.Err, repair.Setting("mode", "polling")))
+			p.addProblem(fmt.Errorf("%w; or, %s, use %s, which needs no change of the server",
+				problem.Err, repair.IfRowsAreKept, repair.Setting("mode", "polling")))
 		}
 	}
 }
@@ -240,6 +247,7 @@ func (p *planner) planProgress() {
 		p.createdTables = append(p.createdTables, name)
 	case !p.progressMigrated && !p.offline:
 		step.add(Track, "add the newer columns to "+name.String(), progress.MigrationSQL(name))
+		p.widenedTables = append(p.widenedTables, t)
 	}
 	if !p.tracked && p.streams() && !p.hasProgress() {
 		step.add(Track, "add a row to "+name.String()+" that tracks slot "+p.Script.Name, p.Script.InsertSlotRow(p.firstStartSQL()))
@@ -306,7 +314,8 @@ func (p *planner) describeResult() {
 	p.noteUnprovableDelivery()
 	if !p.NoRecovery {
 		cause, advice := p.whyNoRecovery()
-		p.note("slot recovery is off, because %s. A lost slot is noticed, but needs a manual recovery. To turn it on, %s", cause, advice)
+		p.note("slot recovery is off, because %s. A lost slot is noticed, but needs a manual recovery. "+
+			"Slot recovery works only %s. To turn it on, %s", cause, repair.IfRowsAreKept, advice)
 	}
 }
 

@@ -226,15 +226,3 @@ func TestAnExistingPrunerKeepsItsJob(t *testing.T) {
 		}
 	})
 }
-
-func TestPasswordsThatClientsHashDifferently(t *testing.T) {
-	t.Parallel()
-	for password, want := range map[string]bool{
-		"": false, "plain 'ASCII'": false, "pässword": false, "pa\u0308ssword": false, "😀": false, "a\u00a0b": false, "tab\t": false,
-		"m²": true, "µs": true, "ﬁn": true, "soft\u00adhyphen": true,
-	} {
-		if got := isAmbiguous(password); got != want {
-			t.Errorf("%q: got %t, want %t", password, got, want)
-		}
-	}
-}

@@ -124,5 +124,6 @@ func (p *planner) noteUnprovableDelivery() {
 			repair.Setting("slot.recover", "false"), repair.Setting("snapshot.mode", "when_needed"), repair.Option("slot.drop.on.stop"), advice)
 	}
 	p.note("outbox-pruner keeps all rows while slot recovery is off, because publication %s is FOR ALL TABLES, "+
-		"which does not prove delivery on PostgreSQL %d. To turn slot recovery on, %s", p.Script.Publication, p.server.Major(), advice)
+		"which does not prove delivery on PostgreSQL %d. Slot recovery works only %s. To turn it on, %s",
+		p.Script.Publication, p.server.Major(), repair.IfRowsAreKept, advice)
 }

@@ -26,11 +26,11 @@ func (p *planner) publish(step *Step, t *table) bool {
 	name := p.Script.Publication
 	switch {
 	case p.publication.NeedsIdentity && !t.HasIdentity:
-		p.needsOperator(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
-			"give it a primary key, or publish only inserts, and %s again", t, name, repair.RunSetup()), repair.PublishOnlyInserts(name))
+		p.needsOperator(repair.ForEveryReader(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
+			"give it a primary key, or publish only inserts, and %s again", t, name, repair.RunSetup())), repair.PublishOnlyInserts(name))
 	case t.partitioned() && !p.publication.ViaRoot:
-		p.needsOperator(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and %s again",
-			name, t, repair.RunSetup()),
+		p.needsOperator(repair.ForEveryReader(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and %s again",
+			name, t, repair.RunSetup())),
 			repair.PublishViaRoot(name))
 	default:
 		var entries []string
@@ -39,6 +39,7 @@ func (p *planner) publish(step *Step, t *table) bool {
 		}
 		step.add(Publish, "add "+joinNames(t.unpublished)+" to publication "+name,
 			"ALTER PUBLICATION "+replication.Quote(name)+" ADD TABLE "+strings.Join(entries, ", "))
+		p.publishedTables = append(p.publishedTables, t.unpublished...)
 		return true
 	}
 	return false
@@ -83,7 +84,7 @@ func (p *planner) planPublication() {
 		return
 	case p.slot.State == dbstate.SlotUsable:
 		p.warn("slot %q exists without publication %s, so it does not hold the events written meanwhile; "+
-			"slot recovery sends them", p.Script.Name, name)
+			"slot recovery sends them unless their rows were deleted", p.Script.Name, name)
 	}
 	wanted := ddl.Publication{Updates: p.PublishUpdates}
 	for _, t := range p.wanted {
@@ -97,6 +98,10 @@ func (p *planner) planPublication() {
 	sql := p.Script.CreatePublication(wanted)
 	if p.offline {
 		sql = p.Script.CreateOrExtendPublication(wanted)
+	}
+	if hazard := repair.NewPublicationHazard(name); hazard != "" {
+		p.warn("%s", hazard)
+		p.plan.publicationHazard = hazard
 	}
 	step := &Step{}
 	step.add(Publish, "create publication "+name, sql)

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -29,11 +30,11 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	switch {
 	case wanted.Name == "":
 	case exists && !existing.login:
-		report(repair.SQL(fmt.Errorf("role %s is not allowed to log in", wanted.Name), "ALTER ROLE "+name+" LOGIN"))
+		report(repair.SQL(repair.ForEveryUser(fmt.Errorf("role %s is not allowed to log in", wanted.Name)), "ALTER ROLE "+name+" LOGIN"))
 	case exists && wanted.IAM && p.hasIAM && !existing.iam:
 		// Behind a proxy that checks the token itself, the role must keep its password.
-		p.warn("%v", repair.SQL(fmt.Errorf("role %s is not a member of rds_iam, so the RDS endpoint itself rejects its IAM tokens; "+
-			"its password stops working once it is a member", wanted.Name), "GRANT rds_iam TO "+name))
+		p.warn("%v", repair.SQL(repair.ForEveryUser(fmt.Errorf("role %s is not a member of rds_iam, so the RDS endpoint itself rejects its IAM tokens; "+
+			"its password stops working once it is a member", wanted.Name)), "GRANT rds_iam TO "+name))
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
@@ -42,10 +43,6 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	default:
 		step.add(CreateRole, "create role "+wanted.Name+" with the configured password", "CREATE ROLE "+name+" LOGIN")
 		step.passwords = append(step.passwords, wanted)
-		if isAmbiguous(wanted.Password) {
-			p.warn("the password of role %s has a character that PostgreSQL's clients normalize in different ways, such as a superscript; "+
-				"the relay and the pruner can log in with it, but psql may not", wanted.Name)
-		}
 	}
 }
 
@@ -55,11 +52,20 @@ func (p *planner) allowReplication(roleName string) {
 		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+replication.Quote(roleName)
 	}
 	step := &Step{ifDenied: &repair.Problem{
-		Err: replication.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION, unless you use %s. Only a superuser can grant it or, "+
+		Err: replication.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION. Only a superuser can grant it or, "+
 			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; "+
-			"Aiven has the switch pg_allow_replication for it", roleName, repair.Setting("mode", "polling")),
+			"Aiven has the switch pg_allow_replication for it. Alternatively, %s, use %s", roleName, repair.IfRowsAreKept, repair.Setting("mode", "polling")),
 		SQL: []string{sql},
 	}}
 	step.add(CreateRole, change, sql)
+	if p.isApplication(roleName) {
+		p.warn("%v", repair.ForEveryUser(fmt.Errorf("the application's role %s is to get the privilege to replicate, "+
+			"with which it can read the changes of every table, whatever its grants and policies", roleName)))
+	}
 	p.plan.add(step)
+}
+
+// isApplication reports whether a role is named as the application's, or owns one of the outboxes.
+func (p *planner) isApplication(role string) bool {
+	return slices.Contains(p.Applications, role) || slices.ContainsFunc(p.outboxes, func(t *table) bool { return t.Access.Owner == role })
 }

@@ -56,7 +56,7 @@ func (p *planner) admitReturning(step *Step, t *table, role string) {
 // requireBypass reports the roles that must see every event. BYPASSRLS applies to all tables, so the operator grants it.
 func (p *planner) requireBypass(t *table, tracked bool) {
 	hides := func(role string) error {
-		return repair.SQL(fmt.Errorf("row-level security on %s could hide events from role %s", t, role), repair.BypassRLS(role))
+		return repair.BypassRLS(fmt.Errorf("row-level security on %s could hide events from role %s", t, role), role)
 	}
 	isRestricted := func(role string) bool {
 		_, applies := p.restricted[roleOnTable{role, t.OID}]
