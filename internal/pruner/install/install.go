@@ -44,7 +44,7 @@ func OptionalGrants(role string) []OptionalGrant {
 	return []OptionalGrant{{
 		SQL:     "GRANT pg_read_all_stats TO " + replication.Quote(role),
 		HeldSQL: "pg_catalog.pg_has_role(" + replication.Literal(role) + ", 'pg_read_all_stats', 'USAGE')",
-		Purpose: "shows which publication each slot streams, and long-running transactions",
+		Purpose: "shows which publication each slot streams, and long-running transactions, but also the queries of all other roles",
 	}, {
 		SQL:     "GRANT EXECUTE ON FUNCTION " + reset + " TO " + replication.Quote(role),
 		HeldSQL: "pg_catalog.has_function_privilege(" + replication.Literal(role) + ", '" + reset + "', 'EXECUTE')",

@@ -109,7 +109,7 @@ func (s *pass) addFindings(found *findings) {
 		found.add(checkProof, report.Warning, warning)
 	}
 	for _, slot := range s.ignoredSlots() {
-		found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; add it to %s if its consumer needs the rows", slot, s.table.Name, slotListName()))
+		found.add(checkProof, report.Warning, fmt.Sprintf("slot %s may stream %s too; %s", slot, s.table.Name, otherSlotAdvice()))
 	}
 	for _, warning := range s.needs.warnings {
 		finding := failure(checkProof, warning, daemon.OK)
@@ -151,8 +151,8 @@ func (s *session) checkWritable(ctx context.Context) error {
 		return fmt.Errorf("check whether transactions are read-only: %w", err)
 	case readOnly:
 		return replication.Transient.Problem("read_only", "%w", repair.SQL(
-			fmt.Errorf("default_transaction_read_only is on for role %s, so no row can be deleted; "+
-				"hosted services set it when the disk is full. Free the disk, or exempt the role", role),
+			repair.ForEveryUser(fmt.Errorf("default_transaction_read_only is on for role %s, so no row can be deleted; "+
+				"hosted services set it when the disk is full. Free the disk, or exempt the role", role)),
 			repair.AllowWrites(database, role)))
 	}
 	return nil

@@ -37,7 +37,8 @@ type Config struct {
 	Connect  func(ctx context.Context) (*pgx.Conn, error)
 	Tables   []replication.Name // outbox tables, by name
 	Matching Matching
-	Fallback *RelayedTables // nil unless Tables was assumed for a user who listed none
+	Fallback *RelayedTables  // nil unless Tables was assumed for a user who listed none
+	Relay    *RelaySelection // nil unless a shared file shows it
 	Inbox    Inbox
 	Slots    []Slot
 	State    replication.Name // table with the ledgers

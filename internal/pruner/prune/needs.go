@@ -54,6 +54,9 @@ func (r *round) findReaders(ctx context.Context) error {
 	for _, s := range r.outboxes() {
 		s.readers = readers[s.table.OID]
 	}
+	if err := r.warnAboutUnrelayed(ctx); err != nil {
+		return err
+	}
 	return r.takeBaseline(ctx)
 }
 

@@ -69,8 +69,9 @@ func (s *pass) reportBreaks(slots []string) {
 		}
 		s.cfg.Metrics.breaks.WithLabelValues(s.table.String(), slot).Inc()
 		s.log.Warn().Str("slot", slot).Stringer("table", s.table.Name).
-			Msg("proof of delivery interrupted: the slot, publication or table changed, or the server crashed or failed over; " +
-				"rows committed since the last pass are kept, see docs/pruner.md#rows-without-proof")
+			Msg("the pruner cannot tell whether the rows written since its last pass were delivered, so it keeps them; " +
+				"the slot, the publication or the table has changed, or the server has crashed or failed over. " +
+				"Newer rows are pruned as usual, and docs/pruner.md#rows-without-proof says how to release the kept ones")
 	}
 }
 
@@ -101,8 +102,8 @@ func (s *pass) unverifiable() (warnings []string) {
 	for _, relay := range s.cfg.Slots {
 		if s.evidence.Unverifiable[relay.Name] {
 			warnings = append(warnings, fmt.Sprintf("slot %s cannot prove delivery, so the rows of %s are kept: publication %q %s; "+
-				"%s, so that delivery is proven by position",
-				relay.Name, s.table.Name, relay.Publication, s.coverage[relay.Name].Unverifiable,
+				"%s, %s, so that delivery is proven by position",
+				relay.Name, s.table.Name, relay.Publication, s.coverage[relay.Name].Unverifiable, repair.IfRowsAreKept,
 				repair.Either("run outbox-relay with -slot.recover -setup", "call outboxrelay.Setup with slot.recover=true")))
 		}
 	}

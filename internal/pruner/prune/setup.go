@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -82,7 +83,7 @@ func (c *Config) SetupSQL(role string) string {
 	if !c.HasOutbox() { // an inbox needs no proof of delivery
 		return sql
 	}
-	sql += "\n-- The pruner's state.\n" + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
+	sql += "\n-- The pruner's state.\n" + repair.SubscriberComment + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
 	store := progress.Store{Table: c.Progress.Table, Position: c.Progress.Column}
 	sql += fmt.Sprintf(progressGrantsSQL, replication.Literal(store.Table.SQL()), replication.Quote(store.Table.Schema), replication.Quote(role),
 		store.Table.SQL(), store.SequencesSQL(), replication.Literal(role))

@@ -51,6 +51,12 @@ func slotListName() string {
 	return "the pruner's " + repair.Option("slot.name") + " (pruner.slot.name in the relay's configuration)"
 }
 
+// otherSlotAdvice is for a slot that is not a listed relay's.
+func otherSlotAdvice() string {
+	return "add it to " + slotListName() + " if its consumer needs the rows. If a subscriber keeps a copy of the table, " +
+		"give it a publication of only inserts, because a publication of deletes also deletes the pruned rows there"
+}
+
 // isBehind reports whether the relay's next row has expired. It fails if the relay's positions cannot be
 // trusted, as after a reset of the sequence that the relay has not seen yet.
 func (s *pass) isBehind(ctx context.Context, reader catalog.Reader, expired string) (behind bool, _ error) {
@@ -92,8 +98,7 @@ func (s *pass) reportUnlisted() {
 	for _, slot := range s.ignoredSlots() {
 		if s.once("unlisted " + s.table.String() + " " + slot) {
 			s.log.Warn().Stringer("table", s.table.Name).Str("slot", slot).
-				Msg("another slot may stream this table, and the pruner does not wait for it; add it to " + slotListName() +
-					" if its consumer needs the rows")
+				Msg("another slot may stream this table, and the pruner does not wait for it; " + otherSlotAdvice())
 		}
 	}
 }

@@ -181,6 +181,7 @@ func (s *Settings) completeSlots() error {
 		slot := prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]}
 		s.Prune.Slots = append(s.Prune.Slots, expandShards(slot, s.shards)...)
 	}
+	s.Prune.Relay = s.relaySelection()
 	return nil
 }
 
