@@ -56,3 +56,6 @@ func NewPublicationHazard(name string) string {
 	return fmt.Sprintf("publication %q is created without deletes, and by default without updates. Debezium's connectors share that name by default, "+
 		"so another connector would adopt it and miss those changes; unless only the relay will read it, set %s to another name", name, Option("publication.name"))
 }
+
+// StateTableHazard precedes SQL that creates or extends the progress table or the pruner's table.
+const StateTableHazard = "If a subscriber's publication includes this table, as one FOR ALL TABLES does, make the same change there first"

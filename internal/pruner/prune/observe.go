@@ -114,7 +114,8 @@ func (s *pass) reportOldProgressTable() {
 	for _, row := range s.progress {
 		if !row.Migrated && s.once("migration") {
 			s.log.Warn().Str("remedy", repair.WithLockTimeout(progress.MigrationSQL(s.cfg.Progress.Table))).
-				Msg("the progress table has the old format: a row whose position was fetched in an earlier transaction may be deleted before it is sent")
+				Msg("the progress table has the old format: a row whose position was fetched in an earlier transaction may be deleted before it is sent. " +
+					repair.StateTableHazard)
 		}
 	}
 }

@@ -68,8 +68,8 @@ func (s *pass) stateError(do string, err error) error {
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
 		return replication.Configuration.Problem("state", "%w", repair.SQL(
-			fmt.Errorf("%w; set %s, %s, or create the table",
-				err, repair.Option("state.table"), repair.Either("run outbox-relay with -setup", repair.RunSetup())),
+			fmt.Errorf("%w; set %s, %s, or create the table. %s",
+				err, repair.Option("state.table"), repair.Either("run outbox-relay with -setup", repair.RunSetup()), repair.StateTableHazard),
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case isRowSecurity(err):
 		return replication.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))

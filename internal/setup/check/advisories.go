@@ -87,7 +87,7 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 	}
 	if n.Mode == polling.Polls && len(rows) > 0 && !rows[0].Migrated {
 		n.warnAbout("progress", repair.SQL(fmt.Errorf("%s was created by an earlier release; it works, but needs more columns "+
-			"to detect every late row and reused position across restarts. The migration is safe while relays run", store.Table),
+			"to detect every late row and reused position across restarts. The migration is safe while relays run. %s", store.Table, repair.StateTableHazard),
 			repair.WithLockTimeout(progress.MigrationSQL(store.Table))))
 	}
 	for _, row := range rows {

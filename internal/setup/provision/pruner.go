@@ -102,6 +102,9 @@ func (p *planner) planOptionalGrants() {
 		if i < len(p.optionalHeld) && p.optionalHeld[i] {
 			continue
 		}
+		if p.isApplication(p.pruner.Name) {
+			p.warn("%v", repair.ForEveryUser(fmt.Errorf("the application's role %s is to get the privilege that %s", p.pruner.Name, grant.Purpose)))
+		}
 		const without = "the pruner may keep more rows"
 		step := &Step{ifDenied: fmt.Errorf("%s without a privilege that %s; a superuser can run: %s", without, grant.Purpose, grant.SQL)}
 		step.addChange(Change{Kind: Grant, Text: "give role " + p.pruner.Name + " the privilege that " + grant.Purpose, without: without}, grant.SQL)
