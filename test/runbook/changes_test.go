@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,25 +32,52 @@ func TestMajorUpgradeSteps(t *testing.T) {
 		from, to := upgradeBinaries(t, 15), upgradeBinaries(t, 18)
 		config.Server.Binaries, config.FakeKafka = &from, true
 		o := newWriterOperator(t, config)
-		o.pending = pageSection(t, "postgresql.md", "Before a major upgrade").blocks
-
-		o.StopWriting()
-		o.visit(draining)
-		o.relay.Stop(t)
-		o.Await(`SELECT NOT active FROM pg_replication_slots`)
-		o.next() // drop the slot
-		o.must(o.Server.Stop(o.Context(), pgserver.Fast))
-		o.must(o.Server.Upgrade(o.Context(), to))
-		o.must(o.Server.Start(o.Context()))
-		o.delaySlotCreation()
-		o.next() // returns at "streaming"
-		o.StartWriting()
-		o.AwaitDelivery()
-
-		o.relay.AwaitSlot(t)
-		o.restartRelay()
-		o.RequireDelivered()
+		o.followUpgradeSteps(func() {
+			o.must(o.Server.Stop(o.Context(), pgserver.Fast))
+			o.must(o.Server.Upgrade(o.Context(), to))
+			o.must(o.Server.Start(o.Context()))
+		})
 	})
+}
+
+// The relay has run with slot recovery, and gets the options for such writers only when the steps mention them.
+func TestUpgradeStepsAroundDumpAndRestore(t *testing.T) {
+	t.Parallel()
+	binaries := upgradeBinaries(t, 15)
+	server := pgserver.Config{Binaries: &binaries, OwnIdentity: true}
+	o := &operator{Deployment: deployment.Recommended(t, deployment.Config{Server: server, FakeKafka: true, DeleteRows: true}), t: t}
+	o.relay = o.Relay().Streaming(t)
+	o.relay.AwaitSlot(t)
+	o.begin()
+	o.Await(`SELECT doubt IS NOT NULL FROM outbox_relay`)
+	o.writeFile("options", findSection(t, deletingWriters).blocks[0].text)
+	o.MustShell("cat options >> " + sharedConfig)
+
+	target := pgtest.New(t, server)
+	o.followUpgradeSteps(func() {
+		deployment.DB(target).Exec(t, `CREATE ROLE outbox_relay LOGIN REPLICATION`)
+		o.MustShell(fmt.Sprintf(`%q "$ADMIN_URL" | psql -Xq -v ON_ERROR_STOP=1 %q`, filepath.Join(binaries.Dir, "pg_dump"), deployment.DB(target).DSN))
+		o.SwitchTo(target)
+	})
+}
+
+func (o *operator) followUpgradeSteps(change func()) {
+	o.t.Helper()
+	o.pending = pageSection(o.t, "postgresql.md", "Before a major upgrade").blocks
+	o.StopWriting()
+	o.visit(draining)
+	o.relay.Stop(o.t)
+	o.Await(`SELECT NOT active FROM pg_replication_slots`)
+	o.next() // drop the slot
+	change()
+	o.delaySlotCreation()
+	o.next() // returns at "streaming"
+	o.StartWriting()
+	o.AwaitDelivery()
+
+	o.relay.AwaitSlot(o.t)
+	o.restartRelay()
+	o.RequireDelivered()
 }
 
 // delaySlotCreation keeps a transaction open for a while, so that writers which start too early have no slot.
