@@ -19,6 +19,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/password"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -117,9 +118,9 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w", program, err))
 	}
 	if wrongPassword {
-		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
+		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role%s. "+
 			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
-			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
+			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, password.Hint(role.Password), replication.Quote(role.Name)))
 	}
 	j.report.Warning("the " + program + " cannot log in from this host, and the setup does not change pg_hba.conf: " + err.Error())
 	return false, ctx.Err()
@@ -197,7 +198,7 @@ func (j *setupJudge) warnAboutUnsent(ctx context.Context, config check.Config) {
 	}
 	unsent, err := check.FindUnsent(ctx, config)
 	// A failed login and a missing privilege are reported with the verdict.
-	if errors.As(err, new(*pgconn.PgError)) && !errors.As(err, new(*pgconn.ConnectError)) && !sqlstate.Is(err, sqlstate.InsufficientPrivilege) {
+	if pgsession.IsQueryError(err) && !sqlstate.Is(err, sqlstate.InsufficientPrivilege) {
 		j.report.Warning("cannot check for tables and headers that would go unsent: " + err.Error())
 	}
 	warnings := unsent.Tables
