@@ -32,6 +32,7 @@ var answers = map[string][]string{
 	"docs/recipes.md":                 {"## Adding an aggregate type", "## Partitioning an existing outbox"},
 	"docs/recovery.md":                {"## Manual recovery"},
 	"docs/runbook.md":                 {"### OutboxRelaySlotLost", "recovery.md#manual-recovery"},
+	"docs/setup.md":                   {"## A publication of its own"},
 	"docs/sharding.md":                {"## Migrating to one slot", "## Changing the shard count"},
 	"docs/upgrading.md":               {"sharding.md#migrating-to-one-slot"},
 }

@@ -97,7 +97,8 @@ type notes struct {
 	found   []Finding
 	records []router.Record // with the schemas of the tables
 
-	rowTopics rowTopics
+	rowTopics    rowTopics
+	unusedTopics []string // that never had a record
 
 	connected bool // to PostgreSQL
 	verdict   source.Verdict

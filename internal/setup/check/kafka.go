@@ -44,6 +44,7 @@ func (n *notes) brokers(ctx context.Context) {
 			n.warn("topic "+t.Name, n.creationRepair(t), "rows of the outbox go to it, but %v", t.Err)
 			continue
 		}
+		n.noteIfUnused(ctx, reader, t)
 		n.judgeAsOwned(t.Name, func() {
 			n.topic(t)
 			n.rejectingSettings(ctx, reader, t)

@@ -11,10 +11,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -27,6 +29,7 @@ type ownership int
 const (
 	foreign  ownership = iota // there is none, so it is not judged
 	possible                  // its name fits, so its faults are warnings without a repair
+	awaited                   // its name fits a pattern for outboxes and it never had a record, as before a new aggregate type's first event
 	likely                    // its name fits a pattern for outboxes, and no row tells more
 	certain                   // an option names it, or a row goes to it
 )
@@ -46,21 +49,39 @@ type rowTopics struct {
 func (r rowTopics) sorted() []string { return slices.Sorted(maps.Keys(r.names)) }
 
 func (n *notes) ownership(topic string) ownership {
-	affixes := strings.ToLower(n.Targets.Before + n.Targets.After)
 	switch {
 	case n.rowTopics.names[topic] || topic == n.Targets.Fixed || !n.isEventTopic(topic):
 		return certain
 	case !n.Targets.Has(topic):
 		return foreign
-	case len(n.rowTopics.names) == 0 && strings.Contains(affixes, "outbox"):
+	case !n.patternNamesOutbox():
+		return possible
+	case len(n.rowTopics.names) == 0:
 		return likely
+	case slices.Contains(n.unusedTopics, topic):
+		return awaited
 	}
 	return possible
+}
+
+// noteIfUnused finds out whether a topic that is only possibly the relay's has ever had a record. If that fails, it stays so.
+func (n *notes) noteIfUnused(ctx context.Context, reader *kafkaread.Reader, t *kafka.TopicFacts) {
+	if n.ownership(t.Name) != possible || !n.patternNamesOutbox() || t.Err != nil || t.Leaderless > 0 {
+		return
+	}
+	ends, err := kafkaread.TopicReader{Reader: reader}.Ends(ctx, t.Name)
+	if err == nil && !slices.ContainsFunc(ends, func(end int64) bool { return end > 0 }) {
+		n.unusedTopics = append(n.unusedTopics, t.Name)
+	}
 }
 
 func (n *notes) mayOwn(topic string) bool { return n.ownership(topic) != foreign }
 
 func (n *notes) topicPattern() string { return n.Targets.Before + "*" + n.Targets.After }
+
+func (n *notes) patternNamesOutbox() bool {
+	return strings.Contains(strings.ToLower(n.topicPattern()), "outbox")
+}
 
 // judgeAsOwned runs the checks of one topic, and qualifies the faults that they find unless the topic is certainly the relay's.
 func (n *notes) judgeAsOwned(topic string, checks func()) {
@@ -76,8 +97,11 @@ func (n *notes) judgeAsOwned(topic string, checks func()) {
 			continue
 		}
 		f.Message += fmt.Sprintf(". Ignore this if the topic is another service's: it fits %s, but no row was found that goes to it", n.topicPattern())
+		if owned != likely {
+			f.Level, f.Code = Warning, 0
+		}
 		if owned == possible {
-			f.Level, f.Code, f.Repair = Warning, 0, ""
+			f.Repair = ""
 		}
 	}
 }

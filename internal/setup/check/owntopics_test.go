@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 )
 
@@ -50,6 +52,18 @@ func (r *rig) createFaulty(t *testing.T, names ...string) {
 	}
 }
 
+func (r *rig) produceTo(t *testing.T, topic string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.config.Kafka.BootstrapServers...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (r *rig) insertFor(t *testing.T, aggregateType string) {
 	t.Helper()
 	r.db.Exec(t, `INSERT INTO outbox (id, aggregatetype, aggregateid, type) VALUES (gen_random_uuid(), $1, '1', 'Placed')`, aggregateType)
@@ -78,6 +92,7 @@ func TestOnlyTheRelaysTopicsAreRepaired(t *testing.T) {
 			own, foreign := strings.Replace(tt.replacement, "${routedByValue}", "order", 1), strings.Replace(tt.replacement, "${routedByValue}", "mail", 1)
 			r.createFaulty(t, own, foreign)
 			r.db.Exec(t, "GRANT SELECT ON outbox TO "+r.role)
+			r.produceTo(t, foreign)
 			if tt.rows {
 				r.insertFor(t, "order")
 			}
@@ -105,6 +120,18 @@ func TestTheRelaysTopicIsCheckedAmongMany(t *testing.T) {
 	r.insertFor(t, "z")
 	if got := judgementOf(t, r.run(t), "prod.z"); got != repaired {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestTopicOfANewAggregateTypeIsRepairedBeforeItsFirstEvent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.createFaulty(t, "outbox.event.invoice")
+	r.db.Exec(t, "GRANT SELECT ON outbox TO "+r.role)
+	r.insertFor(t, "Order")
+	report := r.run(t)
+	if out := text(t, report); report.ExitCode != 0 || !strings.Contains(out, "--alter --topic outbox.event.invoice --partitions 12") {
+		t.Errorf("got exit code %d and\n%s", report.ExitCode, out)
 	}
 }
 
