@@ -88,8 +88,8 @@ func (a Access) Check(need Need) error {
 			DisableRowSecuritySQL(a.table)))
 	}
 	if a.readOnly && need == ToWrite {
-		errs = append(errs, repair.SQL(fmt.Errorf("default_transaction_read_only is on for role %s, so progress cannot be stored in %s; "+
-			"hosted services set it when the disk is full. Free the disk, or exempt the role", a.role, a.table),
+		errs = append(errs, repair.SQL(repair.ForEveryUser(fmt.Errorf("default_transaction_read_only is on for role %s, so progress cannot be stored in %s; "+
+			"hosted services set it when the disk is full. Free the disk, or exempt the role", a.role, a.table)),
 			repair.AllowWrites(a.database, a.role)))
 	}
 	return errors.Join(errs...)

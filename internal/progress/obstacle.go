@@ -107,29 +107,53 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 		return repair.SQL(problem("Raise the sequence and let the next start send every row from the first reused position, "+
 			"with duplicates and possibly out of order"), found.Repair)
 	}
-	advice := "The application must write undelivered events again if their rows were deleted. "
-	if row.State.Unchecked != nil {
-		return repair.SQL(problem(advice+"Then let the next start send what the outbox still has"), s.acceptUncheckedSQL(row))
+	if row.State.Unchecked == nil && (cause == SlotRecreated || cause == RowsNotStreamed) {
+		return s.keepSlot(cause, problem)
 	}
-	return repair.SQL(problem(advice+s.drainAdvice(cause)+"let the next start send what the outbox still has"), s.acceptAllSQL())
+	accept := s.acceptAllSQL()
+	if row.State.Unchecked != nil {
+		accept = s.acceptUncheckedSQL(row)
+	}
+	return &repair.Problem{
+		Err: problem("Each new event of a writer that deletes its rows is lost until the relay streams again, so stop such writers first. " +
+			"To let the next start send what the outbox still has"),
+		SQL:  []string{accept},
+		Then: `start the relay, and wait until it logs "mode changed". ` + rewriteAdvice,
+	}
 }
 
-// drainAdvice says how to send the events of a readable slot, which the stream's filter would discard after polling.
-func (s Store) drainAdvice(cause RecoveryCause) string {
-	accept := "The slot may still hold some of them, so first accept the slot with " + s.ForgetLimitSQL() + "; "
+// rewriteAdvice must follow the step after which the slot has every new event. An event that is written again before is lost again.
+const rewriteAdvice = "Only then start the writers, and have the application write again the undelivered events whose rows were deleted " +
+	"(see " + repair.DeletingWritersGuide + ")"
+
+// keepSlot is the remedy for a readable slot, which has the only copy of some events. It never leads through polling, after
+// which the stream's filter would discard those.
+func (s Store) keepSlot(cause RecoveryCause, problem func(advice string) error) error {
+	const keepOption = "Remove slot.recover=false only " + repair.IfRowsAreKept + ". "
+	const rewrite = "Once the relay streams, have the application write again the undelivered events whose rows were deleted, if the slot lacked any " +
+		"(see " + repair.DeletingWritersGuide + ")"
 	off := repair.With("slot.recover", "false")
+	remedy := &repair.Problem{SQL: []string{s.ForgetLimitSQL()}}
 	if cause == SlotRecreated { // the slot's events are newer than those that it has skipped, so they must come last
-		return accept + "and start once with " + off.With("snapshot.mode", "always").String() + ", which sends the table's rows and then the slot's events. " +
-			"If it was Debezium that read the slot, it has sent those rows, so omit the snapshot. Only to skip all this and lose the slot's events, "
+		remedy.Err = problem("The slot keeps its own events and all new ones. A snapshot sends the table's rows before them; " +
+			"omit it if Debezium has read the slot, and so has sent those rows. Stop the pruner, and to accept the slot")
+		remedy.Start = off.With("snapshot.mode", "always").String()
+		remedy.Then = "remove snapshot.mode, and restart the pruner. " + keepOption + rewrite
+		return remedy
 	}
-	if cause == RowsNotStreamed {
-		return accept + "let a relay with " + off.String() + " catch up, and stop it. A key whose newest row was deleted may end on an older event. Only after that, "
-	}
-	return "Only after that, "
+	remedy.Err = problem("The slot keeps every event that is written while its table is published, so first publish any table that is not. " +
+		"Stop the pruner, and to accept the slot")
+	remedy.Start = off.String()
+	remedy.Then = "let the relay catch up. If the table has rows, run -verify true with the same options, " +
+		"which prints the command that resends those that the slot lacked; a key whose newest row was deleted may then end on an older event. Restart the pruner afterwards. " + keepOption + rewrite
+	return remedy
 }
 
 // DoubtError explains a Row.Doubt.
 func (s Store) DoubtError(doubt string) error {
-	return repair.SQL(fmt.Errorf("%s. Leave cleanup to outbox-pruner and publish all columns. Then clear this condition", doubt),
-		s.clearDoubtSQL())
+	if deleting := s.storedDeleting(doubt); deleting != nil {
+		return deleting.Explain("so slot recovery cannot send them")
+	}
+	return repair.SQL(fmt.Errorf("%s. The relay has stored this warning in the column doubt; "+
+		"to remove it once you have corrected the writer or the publication", doubt), s.clearDoubtSQL())
 }

@@ -38,7 +38,7 @@ func (s *Settings) Complete(log zerolog.Logger, metrics *health.Metrics) (relay.
 	config := s.Relay
 	var errRouting, errRegistry error
 	config.Options, errRouting = s.Routing()
-	config.PayloadColumn = s.Router.EventPayload
+	config.PayloadColumn, config.PrunerState = s.Router.EventPayload, s.prunerState()
 	config.Registry, errRegistry = s.registry(log, metrics.Schemas)
 	config.Replication, config.Polling = s.Connection(), s.Polls()
 	config.Metrics, config.Log, config.Database, config.Brokers = metrics, log, s.Database.Name(), s.Kafka.BootstrapServers

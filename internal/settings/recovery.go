@@ -11,7 +11,7 @@ import (
 
 func (s *Settings) declareRecovery(g *options.Group) {
 	g.Bool(&s.Relay.Recover, "slot.recover", false,
-		"if the slot is lost, send the missing events from the outbox table and create a new slot; on by default where -setup or -slot.recover -print-ddl has set it up")
+		"if the slot is lost, send the missing events from the outbox table and create a new slot, which works only if every writer keeps its rows; on by default where -setup or -slot.recover -print-ddl has set it up")
 }
 
 // checkRecovery rejects options with which a recovery could not be complete.

@@ -65,7 +65,7 @@ func (s *Settings) declareTables(g *options.Group) {
 	list(&t.ExcludeTables, "table.exclude.list", "", "treat all but these `tables` as outbox tables; alternative to table.include.list")
 	list(&t.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables")
 	list(&t.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list")
-	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required")
+	list(&m.Include, "message.prefix.include.list", "", "relay pg_logical_emit_message messages with these `prefixes` (regular expressions); no outbox table is required, so set table.include.list to relay one too")
 	list(&m.Exclude, "message.prefix.exclude.list", "", "relay all messages except those with these `prefixes`; alternative to message.prefix.include.list")
 	g.Bool(&s.Router.MessageFieldsNull, "message.fields.null.include", false, "keep the null fields of logical messages")
 	options.Parsed(g, &s.Relay.Errors.Unlisted, "table.unnamed.handling.mode", string(pipeline.UnlistedPause),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
@@ -52,7 +53,7 @@ const maxCounted = 100_000
 func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progress.Row) error {
 	var last int64
 	var message string
-	advice := "to send them, run outbox-relay with -resend"
+	advice, level := "to send them, run outbox-relay with -resend", zerolog.WarnLevel
 	switch {
 	case row.Fresh && !s.cfg.Before:
 		last, message = row.Done, "rows that were in the table before the setup are not sent"
@@ -64,6 +65,9 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 		if s.cfg.Recover || row.Start == nil { // the row does not record the snapshot that precedes a stream
 			advice = "an earlier snapshot may have delivered them; to find any that Kafka lacks, run outbox-relay with -verify"
 		}
+		if s.cfg.Recover { // every recovery comes here, and these rows have nothing to do with the lost slot
+			message, level = "polling continues after the last checkpoint, and does not repeat the snapshot of the rows that predate the setup", zerolog.InfoLevel
+		}
 	default:
 		return nil
 	}
@@ -74,7 +78,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 		return fmt.Errorf("count the rows of %s that predate the setup: %w", o, err)
 	}
 	if rows > 0 {
-		o.log.Warn().Int64("rows_before", rows).Bool("count_truncated", rows == maxCounted).
+		o.log.WithLevel(level).Int64("rows_before", rows).Bool("count_truncated", rows == maxCounted).
 			Msgf("%s; %s '%s'", message, advice, condition)
 	}
 	return nil

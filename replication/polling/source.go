@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
@@ -150,8 +149,7 @@ func (s *Source) Unhealthy() error {
 			return fmt.Errorf("%s is not polled, because its sequence is locked by a transaction or is not readable", o)
 		}
 		if o.vanished.ongoing() {
-			return fmt.Errorf("events in %s are deleted before they can be polled; leave deleting to outbox-pruner, or use %s",
-				o, repair.Setting("mode", "replication"))
+			return fmt.Errorf("events in %s are deleted before they can be polled; %s", o, progress.VanishedAdvice)
 		}
 	}
 	return nil

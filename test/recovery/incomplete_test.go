@@ -38,9 +38,8 @@ func (r *rig) requireRefusal(reason string) {
 }
 
 var (
-	printedSQL        = regexp.MustCompile(`run:\n((?:\t.*\n?)+)`)
-	printedAcceptance = regexp.MustCompile(`accept the slot with (UPDATE .*? mode = 'replication')`)
-	printedOptions    = regexp.MustCompile(`start once with:\n\t(.*)`)
+	printedSQL     = regexp.MustCompile(`run:\n((?:\t.*\n?)+)`)
+	printedOptions = regexp.MustCompile(`start once with:\n\t(.*)`)
 )
 
 // followAdvice executes the SQL in the error of a log line.
@@ -61,17 +60,6 @@ func (r *rig) resumeAsAdvised() {
 	r.restart()
 	r.AwaitWrites()
 	r.awaitCheckpoint()
-}
-
-// acceptSlotAsAdvised executes the statement that makes the next start trust the slot.
-func (r *rig) acceptSlotAsAdvised() {
-	r.t.Helper()
-	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
-	match := printedAcceptance.FindStringSubmatch(message)
-	if match == nil {
-		r.t.Fatalf("no statement that accepts the slot in %s", message)
-	}
-	r.Exec(match[1])
 }
 
 // requireMissingOnly requires that exactly the events with these ids did not arrive.
@@ -116,7 +104,7 @@ func TestInsertThenDelete(t *testing.T) {
 }
 
 // Polling cannot see the deleted event, and the stream after polling would discard it.
-func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
+func TestRecreatedSlotIsStreamedInsteadOfDoubtfulRecovery(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
 	r.insertThenDelete()
@@ -128,11 +116,7 @@ func TestRecreatedSlotIsDrainedBeforeDoubtfulRecovery(t *testing.T) {
 	})
 	r.relay.MustEnd(t, exitOperator, "may have been recreated", "-slot.recover=false")
 	r.Relay("-check").MustEnd(t, exitOperator, "may have been recreated")
-	r.acceptSlotAsAdvised()
-	drain := r.Relay("-slot.recover=false").Streaming(t)
-	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", drain.Done())
-	drain.Stop(t)
-	r.resumeAsAdvised()
+	r.keepSlotAsAdvised()
 	r.requireComplete()
 }
 

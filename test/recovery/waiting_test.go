@@ -177,8 +177,7 @@ func TestRecoveryOfMovedSlotStopsForDeletedRow(t *testing.T) {
 		r.writeRow("deleted", 1)
 		r.Exec(advanceSlotSQL)
 	})
-	r.acceptSlotAsAdvised()
-	r.relay = r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`start once with (-[^,]+),`))...).Streaming(t)
+	r.keepSlotAsAdvised()
 	r.AwaitDelivery()
 	r.stopRelay()
 	r.restart()
@@ -198,14 +197,24 @@ func TestRecoveryOfUnpublishedRowsStopsForDeletedRow(t *testing.T) {
 	r.requireNewestLast()
 }
 
-// drainAsAdvised sends the events of the slot, and then lets the recovery start.
+// keepSlotAsAdvised accepts a readable slot, and streams it with the options of the exit message.
+func (r *rig) keepSlotAsAdvised() (options []string) {
+	r.t.Helper()
+	r.followAdvice(r.awaitLog(0, `"exit_code":3`))
+	options = r.printedOptionsOfExit(printedOptions)
+	r.relay = r.Relay(options...).Streaming(r.t)
+	deployment.DB(r.Server).AwaitConfirmed(r.t, "outbox_relay", r.relay.Done())
+	return options
+}
+
+var printedResend = regexp.MustCompile(`(?m)^\t(outbox-relay .*-resend.*)$`)
+
+// drainAsAdvised sends the events of the slot, and then the rows that an audit finds missing.
 func (r *rig) drainAsAdvised() {
 	r.t.Helper()
-	r.acceptSlotAsAdvised()
-	drain := r.Relay(r.printedOptionsOfExit(regexp.MustCompile(`let a relay with (\S+) catch up`))...).Streaming(r.t)
-	deployment.DB(r.Server).AwaitConfirmed(r.t, "outbox_relay", drain.Done())
-	drain.Stop(r.t)
-	r.resumeAsAdvised()
+	audit := r.Relay(append(r.keepSlotAsAdvised(), "-table.include.list", "public.outbox", "-verify", "true")...)
+	audit.MustEnd(r.t, exitOperator, "-resend")
+	r.MustShell(printedResend.FindStringSubmatch(audit.Stdout())[1] + " -resend.confirm")
 }
 
 // stopAtCheckpoint returns a rig whose stopped relay has a checkpoint and knows the state of its publication.

@@ -29,7 +29,8 @@ func (s *stream) completeAdvice(err error) error {
 	case s.progress == nil || !errors.As(err, &advances):
 		return err
 	case s.settings.Recover:
-		return fmt.Errorf("%w\nSlot recovery then sends that transaction's events from the table. If a row cannot be read there either, delete it", err)
+		return fmt.Errorf("%w\nSlot recovery then sends that transaction's events from the table, except those whose rows were deleted: "+
+			"the application must write those again once the relay streams. If a row cannot be read there either, delete it", err)
 	default:
 		return fmt.Errorf("%w\n\t%s;", err, progress.Store{Table: cfg.Progress, Relay: cfg.Slot}.ForgetLimitSQL())
 	}

@@ -16,7 +16,7 @@ import (
 // the one place that says in which order problems count and which of them stop the relay.
 func Assess(s Settings, f *Facts) Verdict {
 	a := &assessment{settings: s.recovering(f.State.Recover), facts: f}
-	a.Action = f.action()
+	a.Action, a.Deleting = f.action(), f.Deleting
 	switch {
 	case f.ConnectErr != nil:
 		a.add(AboutConnection, Blocks, f.ConnectErr)
@@ -24,6 +24,7 @@ func Assess(s Settings, f *Facts) Verdict {
 		a.unknownMode()
 	default:
 		a.follow()
+		a.deletedRows()
 	}
 	for _, err := range f.Rejected {
 		a.add(AboutFunction, Harmless, err)
@@ -117,7 +118,10 @@ func (a *assessment) stream(config start.Config) {
 
 func (a *assessment) tolerate(p start.Problem) {
 	subject, effect := Subject(p.About), Harmless
-	if (subject == AboutTable || subject == AboutPublication) && replication.Reason(p.Err) != repair.ReasonTableUnnamed {
+	switch reason := replication.Reason(p.Err); {
+	case reason == repair.ReasonRisk:
+		effect = Risky
+	case (subject == AboutTable || subject == AboutPublication) && reason != repair.ReasonTableUnnamed:
 		effect = Incomplete
 	}
 	a.add(subject, effect, p.Err)

@@ -32,6 +32,9 @@ type Facts struct {
 	Unwritable error
 	// Rejected has an error for each function that the relay may need and cannot call.
 	Rejected []error
+	// Deleting is set if a writer seems to delete its rows. DeletingErr is why that is unknown.
+	Deleting    *progress.Deleting
+	DeletingErr error
 
 	Memory start.Memory
 	// HadProgress reports that this process has streamed with a progress row.
@@ -74,6 +77,9 @@ func (s *Settings) Read(ctx context.Context, purpose Purpose) *Facts {
 		if purpose != ForReconnect {
 			f.Rejected = rejectedFunctions(ctx, conn, f.State)
 		}
+		if f.needsDeleting(purpose) { // last, because its timeout closes the connection
+			f.Deleting, f.DeletingErr = s.findDeleting(ctx, conn)
+		}
 		return nil
 	})
 	if f.ConnectErr != nil {
@@ -92,6 +98,11 @@ func (s *Settings) Read(ctx context.Context, purpose Purpose) *Facts {
 
 // modeKnown reports whether State is complete.
 func (f *Facts) modeKnown() bool { return f.ConnectErr == nil && f.StateErr == nil }
+
+func (f *Facts) needsDeleting(purpose Purpose) bool {
+	matters := f.State.readsTables() || f.State.RecoverySetUp
+	return f.StateErr == nil && (purpose == ForCheck || (purpose == ForStartup && matters))
+}
 
 // needs says which facts a purpose requires besides the state.
 func (f *Facts) needs(purpose Purpose) (stream, tables bool) {

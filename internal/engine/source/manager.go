@@ -53,6 +53,7 @@ type Manager struct {
 	opened    bool // a Source was opened, so startup is over
 
 	warnedFunctions []string
+	warnedDeleting  bool
 
 	stopWatching func()    // nil before the first Open
 	newTables    newTables // belongs to the running watcher
@@ -83,7 +84,9 @@ func (m *Manager) Open(ctx context.Context) (Source, error) {
 	for repeated := false; ; {
 		facts := m.readFacts(ctx)
 		m.follow(ctx, facts)
-		src, openErr := m.perform(ctx, facts.State, Assess(m.cfg.Settings, facts))
+		verdict := Assess(m.cfg.Settings, facts)
+		m.warnAboutDeletedRows(&verdict)
+		src, openErr := m.perform(ctx, facts.State, verdict)
 		if openErr == nil {
 			m.opened = true
 			return src, nil
@@ -129,7 +132,7 @@ func (m *Manager) follow(ctx context.Context, facts *Facts) {
 		return
 	}
 	m.watch(ctx, facts.State.Current())
-	m.resolveRecovery(facts.State)
+	m.resolveRecovery(facts)
 	if facts.State.Current() == facts.State.Requested {
 		m.report.recoveryEnded()
 	}

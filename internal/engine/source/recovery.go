@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -100,10 +102,15 @@ func (r *reporter) recoveryEnded() {
 }
 
 // resolveRecovery applies an inspection's verdict on slot recovery to the next session.
-func (m *Manager) resolveRecovery(state State) {
+func (m *Manager) resolveRecovery(facts *Facts) {
+	state := facts.State
 	if state.RecoverySetUp && !state.Recover && !m.warnedOff {
 		m.warnedOff = true
-		m.cfg.Log.Warn().Str("by", cmp.Or(m.cfg.RecoverOffBy, "a standby server")).
+		level := zerolog.WarnLevel
+		if facts.Deleting != nil { // that is the right setup for such writers
+			level = zerolog.InfoLevel
+		}
+		m.cfg.Log.WithLevel(level).Str("by", cmp.Or(m.cfg.RecoverOffBy, "a standby server")).
 			Msg("slot recovery is set up but turned off; once this relay streams, a lost slot will need a manual recovery")
 	}
 	if state.Recover && !m.effective.Recover {

@@ -20,6 +20,9 @@ import (
 
 const heldBackMessage = "PostgreSQL is withholding events until a standby server confirms them"
 
+// modeChangedMessage is what remedies tell the operator to wait for.
+const modeChangedMessage = "mode changed"
+
 // reporter passes the events of a source to the log, the Observer and the board.
 type reporter struct {
 	log          zerolog.Logger
@@ -103,16 +106,17 @@ func (r *reporter) switchBlocked(err error) {
 
 // pollsUntilSlotIsReady explains why a relay polls although nobody has asked for that mode.
 func (r *reporter) pollsUntilSlotIsReady(firstStart bool) {
+	const hazard = "; until then, it misses the events of writers that delete their rows"
 	if firstStart {
-		r.log.Info().Msg("first start: the relay polls the outbox until it has created its replication slot, and then changes to replication")
+		r.log.Info().Msg("first start: the relay polls the outbox until it has created its replication slot, and then changes to replication" + hazard)
 		return
 	}
-	r.log.Info().Msg("the relay polls the outbox until its replication slot is ready, and then changes to replication")
+	r.log.Info().Msg("the relay polls the outbox until its replication slot is ready, and then changes to replication" + hazard)
 }
 
 func (r *reporter) modeChanged(mode polling.Mode) {
 	r.switchLog.Recovered()
-	r.log.Info().Str("mode", string(mode)).Msg("mode changed")
+	r.log.Info().Str("mode", string(mode)).Msg(modeChangedMessage)
 }
 
 // closed logs a failure to close a connection, which loses nothing.
@@ -162,9 +166,12 @@ func (r *reporter) SlotMoved(slot string, from, to pglogrepl.LSN) {
 		Msg("the slot was advanced by another client; this process did not relay the events between the two positions")
 }
 
+// Caution is an optional method of a start.Reporter.
+func (r *reporter) Caution(risk error) { r.log.Warn().Err(risk).Msg("check the relay's options") }
+
 func (r *reporter) OrdinarySlot(slot, version string) {
 	r.log.Warn().Str("slot", slot).Str("version", version).
-		Msg("slot.failover has no effect before PostgreSQL 17, so a failover loses the slot; use " +
+		Msg("slot.failover has no effect before PostgreSQL 17, so a failover loses the slot; " + repair.IfRowsAreKept + ", use " +
 			repair.Setting("slot.recover", "true"))
 }
 
@@ -227,8 +234,7 @@ func (r leaseReporter) TookOver(owner string) {
 func (r leaseReporter) Vanished(table string, numbers int64) {
 	r.observer.PositionsVanished(numbers)
 	r.log.Error().Str("table", table).Int64("numbers", numbers).
-		Msg("outbox rows were deleted before they were read, and polling cannot recover them; leave cleanup to outbox-pruner, or use " +
-			repair.Setting("mode", "replication"))
+		Msg("outbox rows were deleted before they were read, and polling cannot recover them; " + progress.VanishedAdvice)
 }
 
 func (r leaseReporter) NumberedAnew(table string, from int64) {

@@ -27,7 +27,8 @@ type Settings struct {
 	RecoverIfSetUp bool
 	RecoverOffBy   string
 
-	PayloadColumn string // only for a warning about its type
+	PayloadColumn string           // only for a warning about its type
+	PrunerState   replication.Name // only to tell the pruner's deletions from those of a writer
 
 	DeadLetters *progress.DeadLetters // stored with the progress; nil unless a Relay has set it
 }

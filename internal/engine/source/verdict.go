@@ -1,6 +1,7 @@
 package source
 
 import (
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -12,6 +13,8 @@ type Verdict struct {
 	Problems []Problem
 	// Stream is how the relay would begin to stream. It is nil if it would not, or if that is unknown.
 	Stream *StreamPlan
+	// Deleting is set if a writer seems to delete its rows right after their INSERT. Nothing may then recommend polling or slot recovery.
+	Deleting *progress.Deleting
 }
 
 // StreamPlan is the result of start.Plan, with the configuration that it applies to.
@@ -35,6 +38,7 @@ type Subject string
 // The subjects that Assess and its callers name.
 const (
 	AboutConnection  Subject = "connection"
+	AboutDeletedRows Subject = "deleted_rows"
 	AboutFunction    Subject = "function"
 	AboutMode        Subject = "mode"
 	AboutProgress    Subject = "progress"
@@ -62,6 +66,8 @@ const (
 	Untracked
 	// Unprotected lets the relay stream, but a lost slot could not be recovered.
 	Unprotected
+	// Risky lets the relay run as asked, but that may lose events or harm another program. It rests on a guess.
+	Risky
 	// Harmless changes nothing about delivery.
 	Harmless
 )

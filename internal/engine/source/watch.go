@@ -178,7 +178,8 @@ func (w *slotWatcher) logTablesProblem(err error) {
 	}
 	w.tablesProblem = errorText(err)
 	if err == nil {
-		w.cfg.Log.Info().Msg("new rows are relayed again; rows committed while the table was unpublished never reach the slot, so check them with -verify")
+		w.cfg.Log.Info().Msg("new rows are relayed again; rows committed while the table was unpublished never reach the slot, so check them with -verify, " +
+			"and have the application write again those that it has deleted")
 		return
 	}
 	w.cfg.Log.Error().Err(err).Str("reason", replication.Reason(err)).Msg("new rows may not be relayed")

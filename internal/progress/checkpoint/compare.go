@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -226,7 +227,7 @@ func (s *Session) probe(ctx context.Context, t *table) (err error) {
 		return err
 	}
 	if len(deleted) > 0 {
-		t.doubt = fmt.Sprintf("events are deleted from %s right after they are inserted", t.numbered.Name)
+		t.doubt = progress.DeletedDoubt(t.numbered.Name)
 	}
 	t.due, t.absentSettled = t.due || len(t.absentSettled) > 0, nil // a row that has become visible may be the anchor
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -16,7 +17,7 @@ func (n *notes) failover(tables *source.Tables) {
 	f := n.facts
 	switch {
 	case n.Mode == polling.Polls:
-		if n.verdict.About(source.AboutFailover) == nil {
+		if n.verdict.About(source.AboutFailover) == nil && n.verdict.Deleting == nil {
 			n.ok(check, "delivery survives a failover: polling stores its progress in the database and needs no slot")
 		}
 	case n.Recover:
@@ -31,11 +32,14 @@ func (n *notes) failover(tables *source.Tables) {
 		n.warn(check, "", "delivery would not survive a failover that loses the slot; with logical messages or shards, "+
 			"that requires -slot.failover and PostgreSQL 17 or later")
 	case n.dueSetup() != nil: // a new outbox gets slot recovery
-	default:
-		consequence := "exit with code 3"
-		if n.Replication.Snapshot == start.WhenNeeded {
-			consequence = "resend the whole table (-snapshot.mode when_needed, which -slot.recover replaces)"
+	case !n.mayAdviseRecovery():
+		reason := "slot recovery is turned off"
+		if n.verdict.Deleting != nil {
+			reason = n.verdict.Deleting.Error()
 		}
+		n.warn(check, "", "%s; %s, so only a failover slot would help (-slot.failover, PostgreSQL 17 or later; see %s)",
+			n.withoutSlot(), reason, repair.DeletingWritersGuide)
+	default:
 		changes := []Option{{Name: "slot.recover", Value: "true"}}
 		if n.Replication.Snapshot == start.WhenNeeded {
 			changes = append(changes, Option{Name: "snapshot.mode", Value: string(start.Initial)})
@@ -47,12 +51,27 @@ func (n *notes) failover(tables *source.Tables) {
 		n.add(Finding{
 			Check:   check,
 			Level:   Warning,
-			Message: "delivery would not survive a failover or upgrade that loses the slot: the relay would " + consequence,
+			Message: n.withoutSlot() + ". Slot recovery prevents that " + repair.IfRowsAreKept,
 			Repair:  n.setupCommand(changes...),
 			Then:    then,
 			Setup:   &repair.Setup{Recover: true},
 		})
 	}
+}
+
+// withoutSlot says what a relay without slot recovery does about a lost slot.
+func (n *notes) withoutSlot() string {
+	consequence := "exit with code 3"
+	if n.Replication.Snapshot == start.WhenNeeded {
+		consequence = "resend the whole table (-snapshot.mode when_needed)"
+	}
+	return "delivery would not survive a failover or upgrade that loses the slot: the relay would " + consequence
+}
+
+// mayAdviseRecovery is false for writers that delete their rows. The statistics cannot show those before the first events
+// or after a failover, so the option that the manual gives them counts too.
+func (n *notes) mayAdviseRecovery() bool {
+	return n.verdict.Deleting == nil && n.RecoverOffBy != repair.Setting("slot.recover", "false") && !n.Replication.Messages.Enabled()
 }
 
 // continuity warns if the relay has nowhere to record how far it has confirmed its slot.
@@ -65,6 +84,9 @@ func (n *notes) continuity() {
 		"and the skipped events would be lost silently", n.Polling.Progress, n.Replication.Slot)
 	if n.Replication.Shard.Count <= 1 {
 		f.Repair, f.Setup = n.setupCommand(), &repair.Setup{}
+		if n.verdict.Deleting != nil && n.RecoverIfSetUp { // the setup might turn slot recovery on
+			f.Repair, f.Then = n.setupCommand(Option{Name: "slot.recover", Value: "false"}), "keep -slot.recover=false in the relay's options"
+		}
 	}
 	n.add(f)
 }
@@ -79,6 +101,7 @@ func (n *notes) recovery(tables *source.Tables) {
 		n.warnAbout(check, warning)
 	}
 	switch risk := tables.Recovery.Risk; {
+	case n.verdict.Deleting != nil && (risk == nil || progress.IsDeleting(risk)): // the verdict has this warning
 	case risk == nil:
 		n.ok(check, "delivery survives a failover: -slot.recover would send the missing events from the table")
 	case errors.Is(risk, polling.ErrNoCheckpoint):

@@ -28,6 +28,7 @@ const (
 	NoSlotRecovery          Defect = "the relay streams, but cannot poll"
 	RetiredTable            Defect = "a progress row belongs to a table that is no longer an outbox"
 	UnlistedTable           Defect = "a published table is not listed"
+	SuspectedRisk           Defect = "the relay may lose events, or harm another program"
 	Harmless                Defect = "harmless"
 )
 
@@ -65,7 +66,7 @@ func Decide(defect Defect, c Circumstances) Decision {
 		return failIf(c.NeedsPolling || c.OwesRows)
 	case BrokenPruner: // the relay works without one
 		return failIf(c.PrunerInUse)
-	case NoReplicationConnection, RetiredTable, UnlistedTable:
+	case NoReplicationConnection, RetiredTable, UnlistedTable, SuspectedRisk:
 		return Warn
 	case Harmless:
 		return Ignore
@@ -93,6 +94,8 @@ func Classify(p source.Problem, cause error, tables *source.Tables) Defect {
 		return RetiredTable
 	case p.Effect == source.Untracked, p.Effect == source.Unprotected:
 		return NoSlotRecovery
+	case p.Effect == source.Risky:
+		return SuspectedRisk
 	case replication.Reason(cause) == repair.ReasonTableUnnamed:
 		return UnlistedTable
 	}
