@@ -14,6 +14,7 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
@@ -45,6 +46,9 @@ func sendAgain(ctx context.Context, s *settings.Settings, p daemon.Process) erro
 	} else {
 		daemon.LimitMemory(s.Relay.Limits.MaxMemory())
 		err = again.Resend(ctx, s.Resend.Where, func(preview relay.Preview) error {
+			if deleting := findDeleting(ctx, s, p); deleting != nil {
+				fmt.Fprintf(p.Stderr, "warning: %v. This command cannot resend those events; see %s\n", deleting, repair.DeletingWritersGuide)
+			}
 			return confirmResend(ctx, s, p, describeResend(s, preview), len(preview.Topics) > 0)
 		})
 		err = hintAtCondition(err, s, s.Resend.Where)

@@ -44,9 +44,13 @@ func runVerify(ctx context.Context, s *settings.Settings, p daemon.Process, set 
 	if len(report.Repairs) > 0 || report.DeadLetterCommand != "" {
 		report.OmittedOptions = omitted
 	}
+	if deleting := findDeleting(ctx, s, p); deleting != nil {
+		report.NoteDeleted(deleting.Error())
+	}
 	write := report.Text
 	if s.Verify.Format == "json" {
 		write = report.JSON
+		fmt.Fprint(p.Stderr, report.DeletedWarning())
 	}
 	if err := write(p.Stdout); err != nil {
 		return fmt.Errorf("print the report: %w", err)

@@ -99,6 +99,8 @@ type Report struct {
 	inGroups          bool // the rows were not all compared at once
 	changedDeadLetter bool // a missing or undecidable event may be a dead letter whose row was corrected
 
+	deleted string // why the writers seem to delete their rows
+
 	openDeadLetters int // includes the listed ones that are missing or undecidable, as when Kafka has removed its copy
 	openExamples    []string
 }

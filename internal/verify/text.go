@@ -30,6 +30,7 @@ func (r *Report) Text(w io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "\n%s\n", r.Summary())
+	fmt.Fprint(out, r.DeletedWarning())
 	r.writeRepairs(out)
 	if r.changedDeadLetter {
 		fmt.Fprintln(out, "A dead letter has the id of an event that was not found, but other content. "+
@@ -42,6 +43,18 @@ func (r *Report) Text(w io.Writer) error {
 		fmt.Fprintf(out, "Add the options that were left out because they contain secrets: %s.\n", strings.Join(r.OmittedOptions, ", "))
 	}
 	return out.Flush()
+}
+
+// NoteDeleted adds the evidence that the writers delete their rows.
+func (r *Report) NoteDeleted(evidence string) { r.deleted = evidence }
+
+// DeletedWarning returns a line that keeps the result from being taken for proof of delivery, or "".
+func (r *Report) DeletedWarning() string {
+	if r.deleted == "" {
+		return ""
+	}
+	return "warning: " + r.deleted + ". This audit could not see those events, so it does not prove that they are in Kafka; " +
+		"see docs/recovery.md#draining-the-slot\n"
 }
 
 // writeAnswer says where the only selected event is. The table of counts would mostly describe other events.
@@ -80,6 +93,9 @@ func (r *Report) writeAudit(out io.Writer) error {
 		}
 	}
 	r.writeEvents(out)
+	if r.Total.OnlyInKafka > 0 {
+		fmt.Fprintln(out, "\nONLY IN KAFKA is no fault. It counts the records of events that are newer than this audit, are outside its condition, or no longer have a row.")
+	}
 	if slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return t.Matching > 1 && !t.OrderKnown }) {
 		fmt.Fprintln(out, "\nA key that ends on an old event may go unnoticed: that check needs a position column or -snapshot.order.by, and one table per topic.")
 	}
@@ -92,7 +108,7 @@ func (r *Report) writeAudit(out io.Writer) error {
 
 func (r *Report) writeRanges(out io.Writer) {
 	if !slices.ContainsFunc(r.Topics, func(t TopicReport) bool { return !t.ReadAll }) {
-		fmt.Fprintln(out, "\nThe topics were read completely.")
+		fmt.Fprintln(out, "\nThe topics were read completely. Only events that still have a row were checked.")
 		return
 	}
 	fmt.Fprintln(out, "\nDUPLICATES and ONLY IN KAFKA count only the records that were read. -verify true reads all of them. This audit read:")
