@@ -108,16 +108,20 @@ func (j *judge) note(about string, blocks bool, err error) {
 // spare is how many more slots or walsenders a remedy asks for than are needed.
 const spare = 4
 
+// raiseLimitAdvice follows a higher max_wal_senders or max_replication_slots.
+const raiseLimitAdvice = "restart the server, which disconnects all of its clients; give its standbys the same value first"
+
 func (j *judge) moreSenders() error {
 	if replication.Reason(j.Refused) != repair.ReasonTooManyConnections {
 		return j.Refused
 	}
-	return &replication.Remedy{Err: j.Refused, Then: "restart the server", SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_wal_senders = %d", j.Senders.Most+1+spare)}}
+	return &replication.Remedy{Err: j.Refused, Then: raiseLimitAdvice, SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_wal_senders = %d", j.Senders.Most+1+spare)}}
 }
 
 // slot judges the slot, or whether a missing one may be made.
 func (j *judge) slot() {
 	name, s := j.cfg.Slot, j.Slot
+	j.marker()
 	switch {
 	case s == nil:
 		j.note("slot", true, j.mayMakeSlot())
@@ -205,8 +209,9 @@ func (j *judge) mayMakeSlot() error {
 	if j.Slots.Used+need <= j.Slots.Most {
 		return nil
 	}
-	return &replication.Remedy{Err: replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need),
-		SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_replication_slots = %d", j.Slots.Used+need+spare)}, Then: "restart the server; alternatively, drop an unused slot"}
+	return &replication.Remedy{Err: replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed. "+
+		"Drop a slot only if its owner confirms that it is unused; otherwise raise the limit", j.Slots.Used, j.Slots.Most, need),
+		SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_replication_slots = %d", j.Slots.Used+need+spare)}, Then: raiseLimitAdvice}
 }
 
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.

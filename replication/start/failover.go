@@ -55,7 +55,7 @@ func (f *Facts) readFailover(ctx context.Context, conn *pgx.Conn, cfg *Config) e
 	return nil
 }
 
-const standbyAdvice = "restore the standby, or remove it from the setting"
+const standbyAdvice = "restore the standby, or remove it from the setting, which lets every failover slot of the server run ahead of it"
 
 // unavailable returns why the standby cannot confirm anything, or nil.
 func (s standbySlot) unavailable() error {

@@ -14,9 +14,9 @@ func (j *judge) advisePublishing(t *Table, err error, publish string, step repai
 		publish, step = j.except.includeOutboxesSQL(j.cfg.Publication), repair.NotBySetup
 	}
 	if t.Identity || !j.Publication.needsIdentity {
-		return configuredOrSetup(step, repair.ReasonPublicationShape, err, publish)
+		return configuredOrSetup(step, repair.ReasonPublicationShape, repair.ForEveryReader(err), publish)
 	}
 	err = fmt.Errorf("%w. The table has no usable replica identity, so the publication must publish only inserts; "+
 		"if other subscribers use it, give the table a primary key instead", err)
-	return configured(repair.ReasonPublicationShape, err, repair.PublishOnlyInserts(j.cfg.Publication), publish)
+	return configured(repair.ReasonPublicationShape, repair.ForEveryReader(err), repair.PublishOnlyInserts(j.cfg.Publication), publish)
 }

@@ -17,13 +17,13 @@ import (
 func preventInvalidation(reason string) string {
 	switch reason {
 	case "idle_timeout":
-		return "Raise idle_replication_slot_timeout, or set it to 0, to prevent this"
+		return "Raise idle_replication_slot_timeout, or set it to 0, to prevent this; it applies to every slot of the server"
 	case "rows_removed", "conflicting with recovery":
-		return "Set hot_standby_feedback and primary_slot_name on the standby to prevent this"
+		return "Set hot_standby_feedback and primary_slot_name on the standby to prevent this; its queries then hold back vacuum on the primary"
 	case "wal_level_insufficient":
 		return "Keep wal_level = logical on the primary to prevent this"
 	}
-	return "Raise max_slot_wal_keep_size to prevent this"
+	return "Raise max_slot_wal_keep_size to prevent this; it applies to every slot of the server"
 }
 
 // sendAgain reports an unusable slot with the steps of a manual recovery. Deleted events come
@@ -35,6 +35,9 @@ func (j *judge) sendAgain(reason, format string, args ...any) *repair.Problem {
 	if micros := j.memory.Position.Last.Time; micros != 0 {
 		postgresEpoch := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 		text += ". The last confirmed transaction committed at " + postgresEpoch.Add(time.Duration(micros)*time.Microsecond).Format(time.RFC3339)
+	}
+	if j.cfg.Tables.None {
+		return j.emitAgain(reason, text)
 	}
 	text += ". A snapshot resends the rows of the outbox table"
 
@@ -59,12 +62,30 @@ func (j *judge) sendAgain(reason, format string, args ...any) *repair.Problem {
 	if denied, found := errors.AsType[*repair.Problem](j.readable()); found {
 		text, grants = text+". However, "+denied.Err.Error(), denied.SQL
 	}
+	writers, events := "writers that delete their rows", "events whose rows were deleted"
+	if j.cfg.Messages.Enabled() {
+		writers, events = writers+" or emit logical messages", "messages, and "+events
+	}
 	return &replication.Remedy{
-		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner", text),
+		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner and any %s", text, writers),
 		SQL:   grants,
 		Start: options.String(),
-		Then: "remove these options, restart the pruner, and have the application rewrite undelivered events whose rows were deleted " +
-			"(see docs/recovery.md#without-recovery)",
+		Then: `wait until the relay logs "streaming" with a confirmed_lsn. Only then start the writers, and have the application write again the undelivered ` + events +
+			". Remove these options, and restart the pruner (see docs/recovery.md#without-recovery)",
+	}
+}
+
+// emitAgain is sendAgain for a relay without a table.
+func (j *judge) emitAgain(reason, text string) *repair.Problem {
+	options := repair.With("slot.create", "true")
+	if j.Slot != nil { // only this mode replaces or accepts a slot
+		options = repair.With("snapshot.mode", "when_needed")
+	}
+	return &replication.Remedy{
+		Err:   replication.Human.Problem(reason, "%s. Logical messages exist only in the WAL, so the relay cannot resend them. Stop the writers", text),
+		Start: options.String(),
+		Then: `wait until the relay logs "streaming" with a confirmed_lsn. Only then start the writers, and have the application emit the undelivered messages again. ` +
+			"Remove this option afterwards (see " + repair.DeletingWritersGuide + ")",
 	}
 }
 

@@ -76,7 +76,8 @@ func (t *Table) unloggedMembers() error {
 
 // unsentRowsAdvice follows the report of an unpublished table.
 const unsentRowsAdvice = "Rows inserted before it is added are sent only if slot recovery covers the table; " +
-	"otherwise, once it is added, -verify true prints the -resend command for them"
+	"otherwise, once it is added, -verify true prints the -resend command for them. " +
+	"Neither finds a deleted row, so stop writers that delete their rows until it is added, and only then have them write those events again"
 
 // unfitChildren tells why the rows of an outbox's inheritance children are not streamed. A
 // publication includes only the children that existed when their parent was added.

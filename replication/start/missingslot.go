@@ -39,6 +39,10 @@ func (j *judge) missingSlot() error {
 	case j.peers.MayBeRenamed():
 		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, j.firstStartAdvice()))
 	}
+	if j.cfg.Tables.None {
+		return j.sendAgain(reason, "%s. If this is the first start, add %s once. If the messages were read through another slot, name that one in %s. "+
+			"Otherwise events may be missing in Kafka", missing, repair.Setting("slot.create", "true"), repair.Option("slot.name"))
+	}
 	remedy := j.sendAgain(reason, "%s. If the outbox was read through another slot, name that one in %s. "+
 		"If the slot was dropped, or lost in a failover or restore, events may be missing in Kafka", missing, repair.Option("slot.name"))
 	remedy.Then += ". If this is the first start, nothing needs recovering: " + j.firstStartAdvice()

@@ -45,6 +45,7 @@ func (j *judge) publication() {
 	switch {
 	case p == nil:
 		j.note("publication", true, j.mayPublish())
+		j.defaultPublication()
 		if j.memory.HadSlot {
 			j.note("publication", false, replication.Configuration.Problem("no_publication", "publication %q no longer exists", name))
 		}
@@ -130,7 +131,8 @@ func commentSQL(publication, text string) string {
 // NoInserts refuses a publication that publishes no new row.
 func NoInserts(publication string) error {
 	return configured(repair.ReasonPublicationShape,
-		fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication), repair.PublishOnlyInserts(publication))
+		repair.ForEveryReader(fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication)),
+		repair.PublishOnlyInserts(publication))
 }
 
 // republish are the statements that take a table's row filter and column list away, and

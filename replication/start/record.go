@@ -100,8 +100,21 @@ func (s *Session) forgetLimit(ctx context.Context) error {
 
 const commentSnapshot = "; snapshot unfinished"
 
-func (j *judge) unfinishedSnapshot() bool {
-	return j.Marker != nil || j.record.SnapshotUnfinished || j.commentIs(j.cfg, commentSnapshot)
+func (j *judge) unfinishedSnapshot() bool { return j.Marker != nil || j.snapshotRecorded() }
+
+func (j *judge) snapshotRecorded() bool {
+	return j.record.SnapshotUnfinished || j.commentIs(j.cfg, commentSnapshot)
+}
+
+// canRecordSnapshot reports that recordSnapshot has a place to write to, and that this look could read it.
+func (j *judge) canRecordSnapshot() bool {
+	return !j.recordLocked && (j.record.Writable || j.mayComment(j.cfg))
+}
+
+// mayComment reports that the publication's comment is the relay's to change.
+func (f *Facts) mayComment(cfg *Config) bool {
+	p := f.Publication
+	return p != nil && p.Owned && !f.Standby && (p.Comment == "" || f.commentIs(cfg, ""))
 }
 
 func (f *Facts) commentIs(cfg *Config, suffix string) bool {
@@ -119,7 +132,7 @@ func (s *Session) recordSnapshot(ctx context.Context, f *Facts) error {
 			return err
 		}
 		return s.acceptSlot(ctx, f)
-	case p.Owned && !f.Standby && (p.Comment == "" || f.commentIs(s.cfg, "")):
+	case f.mayComment(s.cfg):
 		p.Comment = commentSlot + s.cfg.Slot + commentSnapshot
 		return s.exec(ctx, "record the snapshot in the publication's comment", commentSQL(s.cfg.Publication, p.Comment))
 	}

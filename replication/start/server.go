@@ -55,11 +55,11 @@ func (f *Facts) checkWALLevel() error {
 	remedy := &replication.Remedy{
 		Err:  replication.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level),
 		SQL:  []string{"ALTER SYSTEM SET wal_level = 'logical'"},
-		Then: "restart the server (on a managed service, enable logical replication in its settings)",
+		Then: "restart the server, which disconnects all of its clients (on a managed service, enable logical replication in its settings)",
 	}
 	if onDemand && f.Standby {
 		remedy.Err = replication.Configuration.Problem("object_state", "effective_wal_level is %s, and a standby cannot raise it; change it on the primary", level)
-		remedy.Then = "restart the primary"
+		remedy.Then = "restart the primary, which disconnects all of its clients"
 	}
 	return remedy
 }

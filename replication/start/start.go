@@ -218,7 +218,7 @@ func (s *Session) Close() {
 func (s *Session) run(ctx context.Context) error {
 	var last Step
 	var failure error
-	for attempt := 1; ; {
+	for attempt, first := 1, true; ; first = false {
 		f, err := s.read(ctx)
 		if err != nil {
 			return errors.Join(failure, err)
@@ -226,6 +226,9 @@ func (s *Session) run(ctx context.Context) error {
 		d := Decide(s.cfg, f, s.memory)
 		if d.Err != nil {
 			return d.Err
+		}
+		if first { // later looks find what this session has created
+			s.reportCautions(d)
 		}
 		s.memory.HadSlot = s.memory.HadSlot || f.Slot != nil && f.Slot.ConfirmedFlushLSN != 0 // or else it is being made
 		switch {

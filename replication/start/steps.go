@@ -200,10 +200,11 @@ func (s *Session) beginSnapshot(ctx context.Context, f *Facts) error {
 func (s *Session) FinishSnapshot(ctx context.Context) error {
 	// The connection that has read the rows is still in its read-only transaction.
 	err := pgsession.WithConn(ctx, s.cfg.Dial, pgsession.DefaultTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		if err := s.clearSnapshotRecord(ctx, conn); err != nil {
+		// The record must outlast the marker, which would look like another program's slot without it.
+		if err := s.dropMarker(ctx, conn); err != nil {
 			return err
 		}
-		return s.dropMarker(ctx, conn)
+		return s.clearSnapshotRecord(ctx, conn)
 	})
 	if err != nil {
 		return err

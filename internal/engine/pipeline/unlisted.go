@@ -27,7 +27,7 @@ var ErrStoppedWhilePaused = errors.New("stopped at a row of a table that is not 
 // without a plan. The announcement alone must not pause the reader: a partition is
 // announced even if its rows are published under the name of its root.
 func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
-	if h.cfg.Tables.None || h.cfg.Tables.Excludes(rel.Namespace, rel.Name) {
+	if h.cfg.Tables.Excludes(rel.Namespace, rel.Name) {
 		return nil
 	}
 	if h.cfg.Routable(rel) != nil && !h.catalog.isOutbox(rel.OID) && !h.catalog.isPartition(rel.OID) {
@@ -39,20 +39,26 @@ func (h *Handler) bindUnlisted(rel *schema.Relation) *table {
 // handleUnlistedRow ignores a row once the catalog shows that it is not an event.
 // Otherwise it pauses until an operator lists the table or unpublishes it.
 func (h *Handler) handleUnlistedRow(t *table) error {
-	if h.cfg.Errors.Unlisted == UnlistedFail {
+	// A relay with only messages stops for no table but those that it has relayed before. The catalog knows them from the start.
+	onlyMessages := h.cfg.Tables.None
+	if h.cfg.Errors.Unlisted == UnlistedFail && !onlyMessages {
 		return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "published table %s has new rows and the columns of an outbox, "+
 			"and table.unnamed.handling.mode is fail; add the table to table.include.list, or set the mode to warn to ignore it", t.rel))
 	}
-	row := unlistedRow{rel: t.rel, arrived: time.Now(), mode: h.cfg.Errors.Unlisted}
-	if _, problem := h.catalog.classify(row); problem == nil && t.ignored {
+	row := unlistedRow{rel: t.rel, arrived: time.Now(), mode: h.cfg.Errors.Unlisted, onlyMessages: onlyMessages}
+	_, problem := h.catalog.classify(row)
+	if problem == nil && t.ignored {
 		return nil
 	}
-	if err := h.pauseAt(row); err != nil {
-		return err
+	if problem != nil || !onlyMessages {
+		if err := h.pauseAt(row); err != nil {
+			return err
+		}
 	}
 	t.ignored = true
 	h.cfg.Log.Warn().Stringer("table", t.rel).Str("lsn", h.feed.position(h.transaction.CommitLSN)).
-		Msg("ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one, otherwise remove it from the publication")
+		Msg("ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one; " +
+			"otherwise remove it from the publication, unless something else reads it there")
 	return nil
 }
 
@@ -65,7 +71,7 @@ func (h *Handler) pauseAt(row unlistedRow) error {
 		if problem == nil && current {
 			return nil
 		}
-		if problem != nil && current && row.mode == UnlistedAuto {
+		if problem != nil && current && (row.mode == UnlistedAuto || row.mode == UnlistedFail) {
 			return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "%w", problem))
 		}
 		if problem != nil && problem.Error() != logged {
