@@ -1,0 +1,74 @@
+package deleting_test
+
+import (
+	"testing"
+	"time"
+)
+
+const (
+	unpublishSQL = `ALTER PUBLICATION outbox_relay DROP TABLE outbox`
+	publishSQL   = `ALTER PUBLICATION outbox_relay ADD TABLE outbox`
+)
+
+// The slot has every event, so none may be lost, and none needs to be written again.
+func TestHarmlessChangeOfPublication(t *testing.T) {
+	t.Parallel()
+	withBothWriters(t, func(t *testing.T, deletes bool) {
+		r := setUp(t, deletes)
+		r.runWithRecovery()
+		r.stop()
+		r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert, truncate')`)
+		r.AwaitWrites()
+		if deletes {
+			remedy := r.awaitRemedy()
+			requireInOrder(t, remedy, "-slot.recover=false", "Remove slot.recover=false only if every writer keeps its rows")
+			requireNone(t, remedy, "'polling'")
+			r.AwaitWrites()
+			r.startAsAdvised(remedy)
+		} else {
+			r.stream()
+		}
+		r.RequireDelivered()
+	})
+}
+
+func TestUnpublishedTable(t *testing.T) {
+	t.Parallel()
+	withBothWriters(t, func(t *testing.T, deletes bool) {
+		r := setUp(t, deletes, noRecovery)
+		r.stream()
+		r.StartWriting()
+		since := time.Now().Add(-time.Second) // for the transactions that are open
+		r.Exec(unpublishSQL)
+		remedy := r.awaitError(`"message":"new rows may not be relayed"`)
+		requireInOrder(t, remedy, "stop writers that delete their rows until it is added", "only then", "run:")
+		r.AwaitWrites()
+		r.Exec(printedSQL.FindStringSubmatch(remedy)[1])
+		r.awaitError("new rows are relayed again")
+		if deletes {
+			r.WriteAgain(since)
+		} else {
+			r.StopWriting()
+			r.resendAsAudited()
+		}
+		r.RequireArrived()
+	})
+}
+
+// One writer deletes its rows and another keeps them, so the slot and the table each have events that the other lacks.
+func TestUnpublishedRowsBesideDeletingWriter(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, true)
+	r.runWithRecovery()
+	r.StopWriting()
+	r.stop()
+	r.Exec(unpublishSQL)
+	r.Exec(r.InsertSQL())
+	r.Exec(publishSQL)
+	r.StartWriting()
+	remedy := r.awaitRemedy()
+	requireInOrder(t, remedy, "start once with", "-verify true")
+	r.startAsAdvised(remedy)
+	r.resendAsAudited()
+	r.RequireDelivered()
+}
