@@ -131,8 +131,12 @@ const iamRole = `DO $$ BEGIN CREATE ROLE rds_iam; EXCEPTION WHEN duplicate_objec
 
 func loginStates() []state {
 	return []state{
-		{name: "password that clients normalize differently", role: "scram_a", options: []string{"database.password=m²"},
-			says: []string{"psql may not"}, omits: []string{"m²"}},
+		{name: "password that SASLprep changes", role: "scram_a", options: []string{"database.password=m²"}, quiet: true, omits: []string{"m²"},
+			finally: func(w *world) {
+				if out, code := w.run("", "PGPASSWORD=m²", "psql", "-X", "-d", w.url("$relay"), "-c", ""); code != 0 {
+					w.t.Errorf("psql cannot log in: %s", out)
+				}
+			}},
 		{name: "password that clients normalize alike", role: "scram_e", options: []string{"database.password=pässword"}, quiet: true,
 			finally: func(w *world) {
 				if out, code := w.run("", "PGPASSWORD=pässword", "psql", "-X", "-d", w.url("$relay"), "-c", ""); code != 0 {

@@ -9,37 +9,19 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/xdg-go/stringprep"
-	"golang.org/x/text/secure/precis"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/password"
 )
 
 // scramIterations is PostgreSQL's default for scram_iterations.
 const scramIterations = 4096
 
-// normalize is what pgx, and so the relay, does before it hashes a password: PRECIS, unless that rejects it.
-func normalize(password string) string {
-	if normalized, err := precis.OpaqueString.String(password); err == nil && !strings.ContainsFunc(password, stringprep.TableA1.Contains) {
-		return normalized
-	}
-	return password
-}
-
-// isAmbiguous reports whether libpq, which follows SASLprep instead of PRECIS, would hash another text than pgx.
-func isAmbiguous(password string) bool {
-	byLibpq, err := stringprep.SASLprep.Prepare(password)
-	if err != nil || byLibpq == "" || !utf8.ValidString(password) {
-		byLibpq = password
-	}
-	return byLibpq != normalize(password)
-}
-
 // scramVerifier returns what PostgreSQL stores for a password (RFC 5803).
-func scramVerifier(password string) (string, error) {
+func scramVerifier(text string) (string, error) {
 	salt := []byte(rand.Text())
-	salted, err := pbkdf2.Key(sha256.New, normalize(password), salt, scramIterations, sha256.Size)
+	salted, err := pbkdf2.Key(sha256.New, password.Prepare(text), salt, scramIterations, sha256.Size)
 	if err != nil {
 		return "", fmt.Errorf("hash the password: %w", err)
 	}
