@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -67,12 +67,12 @@ func startService(t *testing.T, options map[string]string) *service {
 	return s
 }
 
-// await waits until the relay's /readyz has a text.
-func (s *service) await(text string) {
+// await waits until the relay's /readyz matches a pattern.
+func (s *service) await(pattern string) {
 	s.t.Helper()
-	wait.Until(s.t, time.Minute, "/readyz says "+text, func(ctx context.Context) error {
+	wait.Until(s.t, time.Minute, "/readyz matches "+pattern, func(ctx context.Context) error {
 		_, body, err := procs.Get(ctx, s.address, "/outbox/readyz")
-		if err == nil && !strings.HasPrefix(string(body), text) {
+		if err == nil && !regexp.MustCompile(pattern).Match(body) {
 			err = errors.New(string(body))
 		}
 		return err
@@ -93,7 +93,7 @@ const unsendableEvent = `INSERT INTO outbox (aggregatetype, aggregateid, type, p
 
 func TestOrderReachesKafkaAfterAnUnsendableEvent(t *testing.T) {
 	s := startService(t, nil)
-	s.await("ok")
+	s.await(`^ok`)
 	s.db.Exec(t, unsendableEvent)
 	s.order("42")
 	record := kafkatest.Read(t, []string{s.brokers}, kafkatest.Count(1), "outbox.event.order")[0]
@@ -104,8 +104,8 @@ func TestOrderReachesKafkaAfterAnUnsendableEvent(t *testing.T) {
 
 func TestOrdersAreAcceptedAfterTheRelayHasStopped(t *testing.T) {
 	s := startService(t, map[string]string{"errors.tolerance": "none", "errors.deadletterqueue.topic.name": ""})
-	s.await("ok")
+	s.await(`^ok`)
 	s.db.Exec(t, unsendableEvent)
-	s.await("not streaming (ended)")
+	s.await(`\(ended\).*INVALID_TOPIC`)
 	s.order("42")
 }

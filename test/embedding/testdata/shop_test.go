@@ -10,7 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -70,7 +70,7 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 		defer close(done)
 		runOutbox(ctx, config, mux)
 	}()
-	awaitReadyz := func(text string) {
+	awaitReadyz := func(pattern string) {
 		for {
 			select {
 			case <-done:
@@ -79,14 +79,14 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 			}
 			response := httptest.NewRecorder()
 			mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/outbox/readyz", nil))
-			if strings.HasPrefix(response.Body.String(), text) {
+			if regexp.MustCompile(pattern).Match(response.Body.Bytes()) {
 				return
 			}
 		}
 	}
-	awaitReadyz("not streaming (ended)")
+	awaitReadyz(`\(ended\)`)
 	must(t, os.WriteFile(file, []byte("database.sslmode=disable\n"), 0o600))
-	awaitReadyz("ok")
+	awaitReadyz(`^ok`)
 	conn := connect(t, config.DatabaseURL)
 	for _, order := range []string{"42", "43"} {
 		must(t, pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return payOrder(ctx, tx, order) }))
