@@ -163,7 +163,7 @@ func connectError(config *pgx.ConnConfig, err error) error {
 		return deniedLogin(config, err)
 	}
 	if lacksLogin(err) {
-		return repair.SQL(err, "ALTER ROLE "+Quote(config.User)+" LOGIN")
+		return repair.SQL(repair.ForEveryUser(err), "ALTER ROLE "+Quote(config.User)+" LOGIN")
 	}
 	if isPooler(err) {
 		return configuration("pooler", fmt.Errorf("%w; a connection pooler rejected the parameter. Replication needs PgBouncer 1.23 or later: "+

@@ -30,7 +30,7 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 		return fmt.Errorf("%w; remove that parameter from the connection string", err)
 	case config.RuntimeParams["replication"] != "":
 		return &Remedy{
-			Err:  err,
+			Err:  repair.ForEveryUser(err),
 			SQL:  []string{"ALTER ROLE " + Quote(config.User) + " REPLICATION"},
 			Then: "restart the relay (on a managed service, grant its replication role instead)",
 		}

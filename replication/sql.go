@@ -110,7 +110,7 @@ func Reading(rel *schema.Relation, err error) error {
 	case errors.Is(err, pgsession.ErrUnstableRows):
 		return configuration("condition", err)
 	case Reason(err) == repair.ReasonPrivilege:
-		return fmt.Errorf("%w; if the table uses row-level security, give the role BYPASSRLS or make it the table's owner", err)
+		return fmt.Errorf("%w; if the table uses row-level security, the role needs BYPASSRLS. %s", err, repair.BypassHazard)
 	}
 	return err
 }
