@@ -11,7 +11,7 @@ func TestCheckNamesTheFunctionsThatSearchTheSlot(t *testing.T) {
 	t.Parallel()
 	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
 	const check = "outbox-relay -config outbox.conf -check"
-	if output := d.MustShell(check); strings.Contains(output, "()") {
+	if output := d.MustShell(check); strings.Contains(output, "which is needed to") {
 		t.Errorf("no function is rejected:\n%s", output)
 	}
 	for function, arguments := range map[string]string{
