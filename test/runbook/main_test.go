@@ -1,4 +1,4 @@
-// Package runbook_test executes the procedures of docs/runbook.md, docs/incidents.md and docs/auditing.md from their own text.
+// Package runbook_test executes the procedures of the manual from their own text.
 // Each test causes the failure that a section describes, while an application writes, runs the
 // section's code blocks, and checks the outcome.
 package runbook_test

@@ -80,16 +80,15 @@ func (o *production) addAggregateType() {
 	o.pending[0].text = strings.Replace(o.pending[0].text, "-check", ownTopics, 1)
 	kafkatest.Topic(o.t, cluster, early, 1) // as a consumer would have created it
 	output := o.next()
-	const tooFew = "  it has fewer partitions"
-	requireWords(o.t, output, "kafka.topic "+topic, early+tooFew)
-	if strings.Contains(output, topic+tooFew) {
+	requireWords(o.t, output, "kafka.topic "+topic, "--alter --topic "+early+" --partitions 12")
+	if strings.Contains(output, "--alter --topic "+topic) {
 		o.t.Errorf("the new topic has too few partitions:\n%s", output)
 	}
 	o.pending[0].text = strings.Replace(o.pending[0].text, topic, early, 1)
 	o.next()
 	o.writeOrderEvents("invoice", 1)
 	kafkatest.Read(o.t, []string{cluster.Bootstrap()}, kafkatest.Count(1), topic)
-	if output := o.MustShell(relayCommand + " " + ownTopics); strings.Contains(output, early+tooFew) {
+	if output := o.MustShell(relayCommand + " " + ownTopics); strings.Contains(output, "--alter --topic "+early) {
 		o.t.Errorf("the warning remains after the repair:\n%s", output)
 	}
 }
