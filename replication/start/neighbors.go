@@ -6,14 +6,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// debeziumPublication is the name that all of Debezium's connectors use by default. One that finds it does not check what it publishes.
-const debeziumPublication = "dbz_publication"
-
 func (j *judge) defaultPublication() {
-	if j.cfg.Publication == debeziumPublication && !j.cfg.sharded() {
-		j.caution("publication", "the relay creates publication %q without deletes, and by default without updates. Debezium's connectors share that name by default, "+
-			"so another connector would adopt it and miss those changes; unless only the relay will read it, set %s to another name",
-			j.cfg.Publication, repair.Option("publication.name"))
+	if hazard := repair.NewPublicationHazard(j.cfg.Publication); hazard != "" && !j.cfg.sharded() {
+		j.caution("publication", "%s", hazard)
 	}
 }
 
