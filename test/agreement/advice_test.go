@@ -287,7 +287,7 @@ func TestAdviceAboutSlots(t *testing.T) {
 	const itsPublication = "publication.name=dbz_publication"
 	interruptSnapshot := func(f *follower) {
 		f.leaveEventsWaiting()
-		f.exec(`SELECT pg_create_logical_replication_slot('$db_snapshot', 'pgoutput')`)
+		f.exec(`SELECT pg_copy_logical_replication_slot('$db', '$db_snapshot')`)
 	}
 	followAll(t, []mistake{
 		{name: "lost", sql: plainOutbox, replays: snapshotWarns, commit: func(f *follower) {

@@ -337,6 +337,9 @@ func (w *world) compare(program string, prediction report, result outcome) {
 	}
 }
 
+// thenWithoutRecovery is the step after accepting a readable slot. Without it, the next start would want a recovery again.
+var thenWithoutRecovery = regexp.MustCompile(`^start once with (-slot\.recover=false[^;]*);`)
+
 // repair executes the repairs of some findings. It reports whether the last one was a -setup that exited with 0.
 func (w *world) repair(findings []finding) (promised bool) {
 	var done []string
@@ -355,6 +358,9 @@ func (w *world) repair(findings []finding) (promised bool) {
 			w.args = append(w.args, w.words(f.Repair)...)
 		default:
 			w.psql(f.Repair)
+			if options := thenWithoutRecovery.FindStringSubmatch(f.Then); options != nil {
+				w.args = append(w.args, w.words(options[1])...)
+			}
 		}
 	}
 	if done == nil {
@@ -441,8 +447,24 @@ func (w *world) noteDisclaimers() {
 	w.examined = w.printed.Len()
 }
 
+var printedResend = regexp.MustCompile(`(?m)^\t(outbox-relay .*-resend.*)$`)
+
+// auditIfAdvised sends the rows that an accepted slot lacked.
+func (w *world) auditIfAdvised() {
+	if !strings.Contains(w.printed.String(), "run -verify true with the same options") {
+		return
+	}
+	out, _ := w.run("", slices.Concat([]string{"outbox-relay"}, w.args, []string{"-verify", "true"})...)
+	w.printed.WriteString(out)
+	for _, command := range printedResend.FindAllStringSubmatch(out, -1) {
+		out, _ := w.run("", "bash", "-c", command[1]+" -resend.confirm")
+		w.printed.WriteString(out)
+	}
+}
+
 // verifyDelivery requires the events from before the working relay's start.
 func (w *world) verifyDelivery() {
+	w.auditIfAdvised()
 	w.noteDisclaimers()
 	var events []int
 	for n := w.excused; n < w.written; n++ {

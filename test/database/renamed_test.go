@@ -46,7 +46,8 @@ func TestRenamedBeforeItsFirstRow(t *testing.T) {
 }
 
 // passedBy is what the relay says before it passes rows of an unnamed table by.
-const passedBy = "ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one, otherwise remove it from the publication"
+const passedBy = "ignoring a published table that has the columns of an outbox; add it to table.include.list if it is one; " +
+	"otherwise remove it from the publication, unless something else reads it there"
 
 // swap exchanges the outbox for a new one, and writes into both.
 var swap = []string{`ALTER TABLE outbox RENAME TO outbox_v1`, `CREATE TABLE outbox (LIKE outbox_v1 INCLUDING ALL)`}
