@@ -80,7 +80,7 @@ func (n *notes) schemas(ctx context.Context, records []router.Record) {
 		return
 	}
 	n.side = "schema.registry"
-	for _, v := range n.Registry.Check(ctx, n.mayOwn, records) {
+	for _, v := range n.Registry.Check(ctx, n.Targets.Has, records) {
 		if v.Subject == "" {
 			n.judge("", v.Err, "%s is reachable and accepts the credentials", v.Registry)
 			continue

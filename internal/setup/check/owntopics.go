@@ -75,8 +75,6 @@ func (n *notes) noteIfUnused(ctx context.Context, reader *kafkaread.Reader, t *k
 	}
 }
 
-func (n *notes) mayOwn(topic string) bool { return n.ownership(topic) != foreign }
-
 func (n *notes) topicPattern() string { return n.Targets.Before + "*" + n.Targets.After }
 
 func (n *notes) patternNamesOutbox() bool {
