@@ -33,6 +33,9 @@ type Deleting struct {
 
 func (d *Deleting) Error() string { return d.reason }
 
+// Observed reports that a relay has seen such a deletion. Otherwise the evidence is a guess from the statistics.
+func (d *Deleting) Observed() bool { return d.clear != "" }
+
 // Explain adds a consequence, and both remedies.
 func (d *Deleting) Explain(consequence string) error {
 	err := fmt.Errorf("%w, %s. Either make every writer keep its rows, or use %s with %s (see %s)", d, consequence,

@@ -109,17 +109,28 @@ func TestAuditAndResendAdmitDeletedRows(t *testing.T) {
 	})
 }
 
-func TestDeadLetterWithoutRowFailsEveryResend(t *testing.T) {
+// Without slot recovery, only the statistics suggest such a writer, and a guess must not change the exit code.
+func TestEveryResendReportsDeadLetterWithoutRow(t *testing.T) {
 	t.Parallel()
-	topic := kafkatest.UniquePrefix(t) + "dead"
-	options := []string{noRecovery, "errors.tolerance=all", "errors.deadletterqueue.topic.name=" + topic, "errors.deadletterqueue.topic.replication.factor=1"}
-	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{DeleteRows: true, Options: options}), t: t}
-	r.stream()
-	r.Exec(`INSERT INTO outbox (aggregatetype, aggregateid, type, payload) VALUES ('no topic', 'k', 'Changed', '{}'); DELETE FROM outbox`)
-	r.StartWriting()
-	r.RequireDelivered()
-	r.awaitStatistics()
-	for range 2 {
-		requireInOrder(t, r.run(exitOperator, "-resend", "dead-letters", "-resend.confirm"), "exists only in the dead-letter topic "+topic)
+	for option, code := range map[string]int{"slot.recover=true": exitOperator, noRecovery: 0} {
+		t.Run(option, func(t *testing.T) {
+			t.Parallel()
+			topic := kafkatest.UniquePrefix(t) + "dead"
+			options := []string{option, "errors.tolerance=all", "errors.deadletterqueue.topic.name=" + topic, "errors.deadletterqueue.topic.replication.factor=1"}
+			r := &rig{Deployment: deployment.Recommended(t, deployment.Config{DeleteRows: true, Options: options}), t: t, deletes: true}
+			if option == noRecovery {
+				r.stream()
+				r.StartWriting()
+			} else {
+				r.runWithRecovery()
+			}
+			r.Exec(`INSERT INTO outbox (aggregatetype, aggregateid, type, payload) VALUES ('no topic', 'k', 'Changed', '{}'); DELETE FROM outbox`)
+			r.RequireDelivered()
+			r.awaitStatistics()
+			for range 2 {
+				output := r.run(code, "-resend", "dead-letters", "-resend.confirm")
+				requireInOrder(t, output, "exists only in the dead-letter topic "+topic, "remain undelivered: 1")
+			}
+		})
 	}
 }
