@@ -91,8 +91,8 @@ func TestFailoverAdviceLeadsToRecovery(t *testing.T) {
 	r.insert("outbox", 1, 3)
 	command := r.command
 	r.check(command+" -slot.recover", 2)
-	if then := r.find(r.check(command+" -slot.recover=false", 0), "failover", "warning").Then; !strings.HasPrefix(then, "restart the relay without -slot.recover") {
-		t.Errorf("with recovery turned off, the advice is %q", then)
+	if f := r.find(r.check(command+" -slot.recover=false", 0), "failover", "warning"); f.Repair != "" || !strings.Contains(f.Message, "-slot.failover") {
+		t.Errorf("with recovery turned off, the advice is %+v", f)
 	}
 	before := r.check(command, 0)
 	r.find(before, "wal_level", "ok")
