@@ -146,7 +146,15 @@ func (n *notes) targets(s *kafka.Facts) {
 	}
 	pattern, which := n.topicPattern(), "topics named "+n.topicPattern()
 	fitsAll := n.Targets.Before+n.Targets.After == ""
-	if fitsAll {
+	switch {
+	case fitsAll && n.rowTopics.err != nil:
+		n.warn("topics", "", "they depend on the rows, some of which could not be sampled (%s), so their topics were not checked; missing ones are %s",
+			replication.Reason(n.rowTopics.err), creation)
+		return
+	case fitsAll && len(n.rowTopics.names) == 0:
+		n.ok("topics", "they depend on the rows, and no row names one, so none was checked; missing ones are %s", creation)
+		return
+	case fitsAll:
 		which = "they depend on the rows; existing topics that the sampled rows go to"
 	}
 	if count == 0 && !fitsAll && !n.Kafka.TopicCreation.Enable {

@@ -37,6 +37,7 @@ const (
 // These bound the cost of finding the topics of the rows.
 const (
 	routedRowsPerTable = 50_000
+	routedLastPages    = 200 // they hold fewer rows than that
 	routedRowsTimeout  = 5 * time.Second
 )
 
@@ -140,12 +141,8 @@ func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibilit
 	if route < 0 || c.Routable(rel) != nil { // it may be no outbox, and the verdict reports it
 		return nil
 	}
-	order := ""
-	if t.Position.Indexed && t.Position.Meets(dbstate.ForSetup) {
-		order = "ORDER BY " + replication.Quote(t.Position.Column) + " DESC"
-	}
-	sql := fmt.Sprintf(`SELECT DISTINCT value::text FROM (SELECT %s AS value FROM %s outbox %s LIMIT %d) sample WHERE octet_length(value::text) <= %d`,
-		replication.Quote(rel.Columns[route].Name), t.SQL(), order, routedRowsPerTable, schema.MaxTopicName)
+	sql := fmt.Sprintf(`SELECT DISTINCT value::text FROM (%s) sample WHERE octet_length(value::text) <= %d`,
+		sampleSQL(t, rel.Columns[route].Name), schema.MaxTopicName)
 	return pgsession.Tx{ReadOnly: true, LockTimeout: time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 		var value string
 		return replication.EachRow(ctx, conn, []any{&value}, func() error {
@@ -155,4 +152,20 @@ func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibilit
 			return nil
 		}, sql)
 	})
+}
+
+// sampleSQL selects a column of the newest rows. Without an index, it takes both ends of the table: new rows are
+// appended, unless a vacuum has made room for them further up.
+func sampleSQL(t *eligibility.Table, column string) string {
+	rows := func(clause string) string {
+		return fmt.Sprintf("(SELECT %s AS value FROM %s outbox %s LIMIT %d)", replication.Quote(column), t.SQL(), clause, routedRowsPerTable)
+	}
+	switch {
+	case t.Position.Indexed && t.Position.Meets(dbstate.ForSetup):
+		return rows("ORDER BY " + replication.Quote(t.Position.Column) + " DESC")
+	case t.Kind != dbstate.Ordinary || !t.Select: // a grant of some columns does not cover ctid
+		return rows("")
+	}
+	pages := fmt.Sprintf("pg_catalog.pg_relation_size(%d::oid) / current_setting('block_size')::int", t.OID)
+	return rows("") + " UNION ALL " + rows(fmt.Sprintf("WHERE ctid >= (SELECT format('(%%s,0)', greatest(%s - %d, 0))::tid)", pages, routedLastPages))
 }

@@ -123,6 +123,34 @@ func TestTheRelaysTopicIsCheckedAmongMany(t *testing.T) {
 	}
 }
 
+// A table that comes from Debezium has no position, and its first rows may be years old.
+func TestTheNewestRowsOfALargeTableWithoutAPositionAreSampled(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.createFaulty(t, "outbox.event.invoice")
+	r.produceTo(t, "outbox.event.invoice")
+	r.db.Exec(t, "ALTER TABLE outbox DROP COLUMN IF EXISTS position")
+	r.db.Exec(t, "GRANT SELECT ON outbox TO "+r.role)
+	r.db.Exec(t, `INSERT INTO outbox (id, aggregatetype, aggregateid, type) SELECT gen_random_uuid(), 'Order', '1', 'Placed' FROM generate_series(1, 60000)`)
+	r.insertFor(t, "invoice")
+	if got := judgementOf(t, r.run(t), "outbox.event.invoice"); got != repaired {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTheCheckSaysWhenItKnowsNoEventTopic(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.router.RouteTopicReplacement = "${routedByValue}"
+	if f := worst(t, r.run(t), "kafka.topics"); f.Level != check.Warning || !strings.Contains(f.Message, "not checked") {
+		t.Errorf("without SELECT, got %+v", f)
+	}
+	r.db.Exec(t, "GRANT SELECT ON outbox TO "+r.role)
+	if f := worst(t, r.run(t), "kafka.topics"); f.Level != check.OK || !strings.Contains(f.Message, "none was checked") {
+		t.Errorf("without rows, got %+v", f)
+	}
+}
+
 func TestTopicOfANewAggregateTypeIsRepairedBeforeItsFirstEvent(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
