@@ -16,7 +16,6 @@ func (j *judge) advisePublishing(t *Table, err error, publish string, step repai
 	if t.Identity || !j.Publication.needsIdentity {
 		return configuredOrSetup(step, repair.ReasonPublicationShape, repair.ForEveryReader(err), publish)
 	}
-	err = fmt.Errorf("%w. The table has no usable replica identity, so the publication must publish only inserts; "+
-		"if other subscribers use it, give the table a primary key instead", err)
+	err = fmt.Errorf("%w. The table has no usable replica identity, so give it a primary key, or else the publication must publish only inserts", err)
 	return configured(repair.ReasonPublicationShape, repair.ForEveryReader(err), repair.PublishOnlyInserts(j.cfg.Publication), publish)
 }

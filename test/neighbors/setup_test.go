@@ -102,7 +102,9 @@ func TestSetupRejectsATableThatIsNoOutboxBeforeAnyChange(t *testing.T) {
 			s := newPlainService(t, []string{createOutbox, createMail}, "table.include.list=public.*outbox", option)
 			for range 2 { // before the first setup, and after it
 				before := queryText(t, s.db, state)
-				requireLines(t, s.run(setup, 2), `If public\.mail_outbox is not an outbox, leave it out`)
+				out := s.run(setup, 2)
+				requireLines(t, out, `If public\.mail_outbox is not an outbox, leave it out`)
+				requireNoLine(t, out, `it has .*position`)
 				if after := queryText(t, s.db, state); after != before {
 					t.Errorf("the database was %s, and is %s", before, after)
 				}
@@ -144,6 +146,15 @@ func TestRepairsOfTheApplicationsRoleOfferASeparateOne(t *testing.T) {
 	s.exec(`CREATE ROLE $db_relay LOGIN BYPASSRLS`)
 	separate := " -database.url '" + strings.Replace(s.db.DSN, "postgres@", "$db_relay@", 1) + "'"
 	requireNoLine(t, s.run(setup+separate, 0), narrow)
+}
+
+func TestRepairOfAPublicationNamesItsOtherReadersOnce(t *testing.T) {
+	t.Parallel()
+	s := newPlainService(t, []string{`CREATE ROLE $db LOGIN REPLICATION`, createOutbox, `ALTER TABLE outbox REPLICA IDENTITY NOTHING`,
+		`CREATE PUBLICATION shared`}, "publication.name=shared")
+	out := s.run(relay+" -check", 2)
+	requireLines(t, out, `primary key.*If anything else reads this publication.*publish = 'insert'`)
+	requireNoLine(t, out, `other subscribers.*anything else reads`)
 }
 
 func TestMovingToAPublicationOfItsOwn(t *testing.T) {

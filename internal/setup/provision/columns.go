@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +62,10 @@ func (c *Config) routable(t *table) error {
 	if t.hasPosition() || !c.AddPosition {
 		return c.Routable(t.shape)
 	}
-	return c.Routable(c.Script.WithPosition(t.shape))
+	if err := c.Routable(c.Script.WithPosition(t.shape)); err != nil {
+		return cmp.Or(c.Routable(t.shape), err) // the message lists the columns, and the table has no position yet
+	}
+	return nil
 }
 
 // CommentOnUnfit returns an SQL comment for a script, with a warning for each selected table that -setup would reject for its columns.
