@@ -173,7 +173,7 @@ func (s *session) wayOut(topic, reason string) string {
 		if s.cfg.Security.usesIAM() {
 			return fmt.Sprintf("create topic %s manually, or %s", topic, awsauth.AllowOnTopic(topic, "Create"))
 		}
-		return fmt.Sprintf("create topic %s manually, or grant Create on the cluster", topic)
+		return fmt.Sprintf("create topic %s manually, or grant Create on the cluster, which allows creating any topic", topic)
 	case ReasonTopicName:
 		return "correct the value that selects the topic, or the routing options"
 	case ReasonTooLarge:
