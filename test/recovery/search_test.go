@@ -67,6 +67,7 @@ func TestCanceledSearchIsReportedAndRepeated(t *testing.T) {
 		t.Errorf("the status page does not mention the search:\n%s", status)
 	}
 	r.Exec(`SELECT pg_cancel_backend(pid) ` + waiting)
+	r.awaitLog(first.N, "if a job or a pooler ends long queries")
 	r.awaitLog(first.N+1, searchMessage)
 	r.must(gate.Close(r.Context()))
 

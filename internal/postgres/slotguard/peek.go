@@ -20,7 +20,9 @@ const (
 	minStep = 128 << 20
 	// stepGrowth makes a step much longer than the WAL that it must repeat, so that all steps together decode less
 	// than three times the backlog.
-	stepGrowth = 8
+	stepGrowth = 16
+	// maxLimitedSteps bounds the steps that temp_file_limit can force, because each may decode the backlog again.
+	maxLimitedSteps = 16
 	// defaultMaxInsert applies to a connection without a limit for rows.
 	defaultMaxInsert = 16 << 20
 )
@@ -67,6 +69,10 @@ type slotCopy struct {
 
 // read visits the transactions that committed between two positions.
 func (c *slotCopy) read(ctx context.Context, from, until pglogrepl.LSN) error {
+	longest, err := c.longestStep(ctx, until-min(from, until))
+	if err != nil {
+		return err
+	}
 	previous := from
 	for {
 		var restart pglogrepl.LSN
@@ -74,12 +80,25 @@ func (c *slotCopy) read(ctx context.Context, from, until pglogrepl.LSN) error {
 		if err != nil {
 			return err
 		}
-		to := min(from+step(restart, previous), until)
+		to := min(from+min(step(restart, previous), longest), until)
 		if err := c.consume(ctx, to); err != nil || to == until {
 			return err
 		}
 		previous, from = from, to
 	}
+}
+
+// longestStep keeps a step's result below temp_file_limit, at which the server would reject the search. Messages can
+// be larger than their WAL, so it allows a quarter of that limit.
+func (c *slotCopy) longestStep(ctx context.Context, backlog pglogrepl.LSN) (pglogrepl.LSN, error) {
+	var kilobytes int64
+	if err := c.conn.QueryRow(ctx, `SELECT setting::int8 FROM pg_catalog.pg_settings WHERE name = 'temp_file_limit'`).Scan(&kilobytes); err != nil {
+		return 0, err
+	}
+	if unlimited := kilobytes < 0; unlimited {
+		return backlog, nil
+	}
+	return max(pglogrepl.LSN(kilobytes)*1024/4, backlog/maxLimitedSteps+1), nil
 }
 
 // step returns how much WAL to read next, if decoding begins at restart and the last step began at previous. A slot's

@@ -83,3 +83,17 @@ func TestPeekLeavesLargeRowsOnTheServer(t *testing.T) {
 		t.Errorf("got the messages %v and oversized inserts into %v, want one insert of each kind into %d", counts, oversized, files)
 	}
 }
+
+func TestPeekStaysBelowTheLimitForTemporaryFiles(t *testing.T) {
+	t.Parallel()
+	const transactions, rows = 40, 1000 // 16 MB of messages
+	db := pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{Settings: map[string]string{"temp_file_limit": "8MB", "work_mem": "1MB"}}))
+	db.Exec(t, `CREATE TABLE events (body text); CREATE PUBLICATION "Mixed Case" FOR TABLE events`)
+	slot := createSlot(t, db, "slot")
+	for range transactions {
+		db.Exec(t, `INSERT INTO events SELECT repeat('x', 400) FROM generate_series(1, $1)`, rows)
+	}
+	if counts, _ := peek(t, db, slot, walEnd(t, db)); counts['I'] != transactions*rows {
+		t.Errorf("%d inserts, want %d", counts['I'], transactions*rows)
+	}
+}

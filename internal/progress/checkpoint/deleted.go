@@ -64,8 +64,12 @@ func (s *Session) searchSlot(ctx context.Context, rows []progress.Row, cause pro
 	started := time.Now()
 	s.cfg.Log.Info().Str("cause", string(cause)).Msg("searching the replication slot for events whose rows were deleted, before a slot recovery")
 	err := s.cfg.checkDeleted(ctx, s.link.conn, s.stream.Publication, rows, cause)
-	if err == nil {
+	switch {
+	case err == nil:
 		s.cfg.Log.Info().Stringer("took", time.Since(started).Round(time.Millisecond)).Msg("the search of the replication slot has ended")
+	case pgsession.IsQueryError(err):
+		return fmt.Errorf("the search for deleted rows was interrupted, and will start again; if a job or a pooler ends long queries, "+
+			"exempt the relay's role until the recovery has started: %w", err)
 	}
 	return err
 }
