@@ -103,28 +103,32 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 		return replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events: %s. %s",
 			s.Relay, causeText[cause], found.Reason, advice)
 	}
+	readable := row.State.Unchecked == nil && (cause == SlotRecreated || cause == RowsNotStreamed)
 	if found.Repair != "" {
-		return repair.SQL(problem("Raise the sequence and let the next start send every row from the first reused position, "+
-			"with duplicates and possibly out of order"), found.Repair)
+		const raise = "raise the sequence and let the next start send every row from the first reused position, with duplicates and possibly out of order"
+		if readable {
+			return repair.SQL(problem("If any writer deletes its rows, the statement below can discard the events that only the slot has, so keep "+
+				repair.Setting("slot.recover", "false")+" in the options instead. Once the relay streams, run -verify true, and have the application "+
+				"write again the undelivered events whose rows were deleted (see "+repair.DeletingWritersGuide+"). Otherwise "+raise), found.Repair)
+		}
+		return &repair.Problem{Err: problem(stopAdvice + "Then " + raise), SQL: []string{found.Repair}, Then: rewriteAdvice}
 	}
-	if row.State.Unchecked == nil && (cause == SlotRecreated || cause == RowsNotStreamed) {
+	if readable {
 		return s.keepSlot(cause, problem)
 	}
 	accept := s.acceptAllSQL()
 	if row.State.Unchecked != nil {
 		accept = s.acceptUncheckedSQL(row)
 	}
-	return &repair.Problem{
-		Err: problem("Each new event of a writer that deletes its rows is lost until the relay streams again, so stop such writers first. " +
-			"To let the next start send what the outbox still has"),
-		SQL:  []string{accept},
-		Then: `start the relay, and wait until it logs "mode changed". ` + rewriteAdvice,
-	}
+	return &repair.Problem{Err: problem(stopAdvice + "To let the next start send what the outbox still has"), SQL: []string{accept}, Then: rewriteAdvice}
 }
 
-// rewriteAdvice must follow the step after which the slot has every new event. An event that is written again before is lost again.
-const rewriteAdvice = "Only then start the writers, and have the application write again the undelivered events whose rows were deleted " +
-	"(see " + repair.DeletingWritersGuide + ")"
+// These two enclose a remedy that leads through polling. An event that is written again before the slot has every new one is lost again.
+const (
+	stopAdvice    = "Each new event of a writer that deletes its rows is lost until the relay streams again, so stop such writers first. "
+	rewriteAdvice = `start the relay, and wait until it logs "mode changed". Only then start the writers, ` +
+		"and have the application write again the undelivered events whose rows were deleted (see " + repair.DeletingWritersGuide + ")"
+)
 
 // keepSlot is the remedy for a readable slot, which has the only copy of some events. It never leads through polling, after
 // which the stream's filter would discard those.
@@ -142,6 +146,7 @@ func (s Store) keepSlot(cause RecoveryCause, problem func(advice string) error) 
 		return remedy
 	}
 	remedy.Err = problem("The slot keeps every event that is written while its table is published, so first publish any table that is not. " +
+		"If the publication itself was dropped, the slot may be undecodable, so also stop writers that delete their rows until the relay has caught up. " +
 		"Stop the pruner, and to accept the slot")
 	remedy.Start = off.String()
 	remedy.Then = "let the relay catch up. If the table has rows, run -verify true with the same options, " +

@@ -72,3 +72,23 @@ func TestUnpublishedRowsBesideDeletingWriter(t *testing.T) {
 	r.resendAsAudited()
 	r.RequireDelivered()
 }
+
+// The writers begin to delete while the relay is down, so no doubt is stored. The sequence's repair would lead through polling.
+func TestReusedPositionsBesideDeletingWriter(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, true)
+	r.stream()
+	for range 5 {
+		r.Exec(r.InsertSQL())
+	}
+	r.Await(`SELECT done = 5 AND state ->> 'publications' IS NOT NULL FROM outbox_relay`)
+	r.stop()
+	r.Exec(`SELECT setval(pg_get_serial_sequence('outbox', 'position'), 1)`)
+	r.Exec(r.InsertSQL())
+	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert, truncate')`)
+	r.StartWriting()
+	r.AwaitWrites()
+	requireInOrder(t, r.awaitRemedy(), "positions were reused", "If any writer deletes its rows", "-slot.recover=false", "run:")
+	r.stream("-slot.recover=false")
+	r.RequireDelivered()
+}
