@@ -42,7 +42,8 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 	for _, t := range tables {
 		tracked := slices.ContainsFunc(rows, func(row progress.Listing) bool { return row.OID == t.OID })
 		publishedByRelay := slot == cfg.Slot && t.Name == defaultOutbox && f.scope.Entry(t.Relation).Named
-		if locked || tracked || publishedByRelay || t.HasMark(cfg.Slot) { // while the answer is locked away, a row must wait
+		mayBeTracked := locked && len(t.MarkedBy()) == 0 // while the answer is locked away, a row must wait, unless the table is another relay's
+		if tracked || mayBeTracked || publishedByRelay || t.HasMark(cfg.Slot) {
 			roots = append(roots, t.Relation)
 		}
 	}

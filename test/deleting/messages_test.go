@@ -107,3 +107,20 @@ func TestRemedyOfRelayWithoutTableIsAboutMessages(t *testing.T) {
 		r.stop()
 	}
 }
+
+// While the progress table is locked, the relay cannot tell which tables it has relayed. The setup's mark still shows whose a table is.
+func TestRelayOfMessagesPassesOverOtherRelaysTableDuringLock(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{FakeKafka: true}), t: t}
+	r.Exec(`CREATE PUBLICATION messages FOR ALL TABLES WITH (publish = 'insert')`)
+	r.onlyMessages()
+	options := []string{"-slot.name", "messages", "-publication.name", "messages", "-table.unnamed.handling.mode", "fail"}
+	r.stream(append(options, "-slot.create")...)
+	r.stop()
+	if _, err := r.Connect().Exec(r.Context(), `BEGIN; LOCK outbox_relay`); err != nil {
+		t.Fatal(err)
+	}
+	r.stream(options...)
+	r.Exec(r.InsertSQL())
+	r.awaitEvent(r.emit())
+}
