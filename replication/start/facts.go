@@ -48,7 +48,7 @@ type Facts struct {
 	restored     bool                 // an outbox has rows and was set up for this relay; read only by a Session
 	numbered     bool                 // a snapshot sorts every outbox by its position; Watch does not read it
 	withSchema   []string             // see dbstate.WithSchema; read only if no table is chosen
-	ignored      []Table              // named by the publication of a relay that has only messages, and never relayed by it
+	ignored      []Table              // published for a relay that has only messages, and not known to have been relayed by it
 	shards       shardFacts
 	except       exceptClause
 	failover     failoverFacts

@@ -92,6 +92,19 @@ func TestRelayOfMessagesPassesOverOtherTables(t *testing.T) {
 	}
 }
 
+// Without the setup, nothing records that the relay has relayed the default table, so only a warning can precede the loss.
+func TestCheckNamesDefaultTableInPublicationOfAllTables(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
+	r.CreateSlot()
+	r.onlyMessages()
+	requireInOrder(t, r.run(0, "-check"), "its rows are not relayed", "-table.include.list public.outbox")
+	r.stream()
+	r.Exec(r.InsertSQL())
+	r.awaitEvent(r.emit())
+}
+
 func TestRemedyOfRelayWithoutTableIsAboutMessages(t *testing.T) {
 	t.Parallel()
 	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
