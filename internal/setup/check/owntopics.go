@@ -95,7 +95,8 @@ func (n *notes) judgeAsOwned(topic string, checks func()) {
 		if f.Level == OK {
 			continue
 		}
-		f.Message += fmt.Sprintf(". Ignore this if the topic is another service's: it fits %s, but no row was found that goes to it", n.topicPattern())
+		f.Message = fmt.Sprintf("the topic fits %s, but no row was found that goes to it, so it may be another service's. If it is the relay's: %s",
+			n.topicPattern(), f.Message)
 		if owned != likely {
 			f.Level, f.Code = Warning, 0
 		}
