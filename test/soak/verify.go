@@ -60,9 +60,11 @@ func (r *round) verifyBesideRelay(ctx context.Context) (audit, error) {
 	return r.verify(ctx, confirmTimeout)
 }
 
-// verify connects as the superuser, because a relay that only streams needs no SELECT.
+// verify connects as the superuser, because a relay that only streams needs no SELECT. It replaces the round's short request
+// timeout, because an audit gives up on a broker that is merely slow, where the relay retries.
 func (r *round) verify(ctx context.Context, wait time.Duration) (found audit, err error) {
-	proc, err := r.launch("-verify", "true", "-verify.wait", wait.String(), "-verify.format", "json", "-database.url", r.stand.postgres.DSN(r.name))
+	proc, err := r.launch("-verify", "true", "-verify.wait", wait.String(), "-verify.format", "json",
+		"-database.url", r.stand.postgres.DSN(r.name), "-request.timeout.ms", "30000")
 	if err != nil {
 		return found, err
 	}
