@@ -133,7 +133,11 @@ func (l *Link) connectReplication(ctx context.Context) error {
 		return w, nil
 	}
 	rows := rowlimit.Install(&config.Config, 0)
-	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
+	var conn *pgconn.PgConn
+	err = pgsession.LogIn(&config.Config, func() (err error) {
+		conn, err = pgconn.ConnectConfig(ctx, &config.Config)
+		return err
+	})
 	if err != nil {
 		return connectError(config, err)
 	}

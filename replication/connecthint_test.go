@@ -27,7 +27,6 @@ func TestForgottenAtTheFirstStart(t *testing.T) {
 		{"password", url.User("postgres"), "no password was given: set -database.password.file"},
 		{"another password", url.UserPassword("postgres", "wrong"), "check the password"},
 		{"trailing space", url.UserPassword("postgres", "wrong "), "ends with a space"},
-		{"password that was hashed differently", url.UserPassword("postgres", "m²"), "set the password again"},
 		{"wal_level", url.UserPassword("postgres", "geheim"), "wal_level = 'logical'"},
 	}
 	for _, test := range tests {

@@ -6,7 +6,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/xdg-go/stringprep"
-	"golang.org/x/text/secure/precis"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -30,17 +29,4 @@ func Prepare(password string) string {
 	}
 	// Go inserts a joiner into a long run of combining marks, and PostgreSQL does not.
 	return strings.ReplaceAll(norm.NFKC.String(mapped), norm.GraphemeJoiner, "")
-}
-
-// Hint continues the error for a rejected password, if the setup of a release with pgx 5.13 or older
-// would have stored another hash for it. Those versions followed PRECIS instead of SASLprep.
-func Hint(password string) string {
-	older, err := precis.OpaqueString.String(password)
-	if err != nil || strings.ContainsFunc(password, stringprep.TableA1.Contains) {
-		older = password
-	}
-	if older == Prepare(password) {
-		return ""
-	}
-	return `; earlier releases hashed a character of this password differently, so if one of them created the role, set the password again in psql with \password`
 }
