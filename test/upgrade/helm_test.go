@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -221,6 +222,9 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 	}
 }
 
+// noPodConditions matches an empty list, which Kubernetes treats like the absent field.
+var noPodConditions = regexp.MustCompile(`(?m)^ *onPodConditions: \[\].*\n`)
+
 // Release 5 added these values. The objects are compared whole, so their names, selectors and annotations are covered too.
 func TestHelmValuesOfRelease5GiveTheSameObjects(t *testing.T) {
 	t.Parallel()
@@ -249,7 +253,7 @@ topologySpreadConstraints: [{topologyKey: zone}]
 			if o.Kind == "PrometheusRule" { // the alerts have a test of their own
 				document, _, _ = strings.Cut(document, "\nspec:")
 			}
-			byName[o.Kind+" "+o.Metadata.Name] = strings.TrimSpace(document)
+			byName[o.Kind+" "+o.Metadata.Name] = strings.TrimSpace(noPodConditions.ReplaceAllString(document, ""))
 		}
 		return byName
 	}
