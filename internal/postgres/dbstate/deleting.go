@@ -67,13 +67,12 @@ var briefProbe = pgsession.Tx{ReadOnly: true, LockTimeout: 50 * time.Millisecond
 // Examine compares the statistics with the table's rows. If those cannot be read quickly, the statistics decide alone.
 // The table needs Details.Position.
 func (d Deletions) Examine(ctx context.Context, conn *pgx.Conn) (result Deleted, err error) {
-	const queryCanceled = "57014"
 	if d.Usage && d.Select && !d.RowSecurity {
 		err = briefProbe.Run(ctx, conn, func(ctx context.Context) (err error) {
 			result, err = d.probe(ctx, conn)
 			return err
 		})
-		if !pgsession.IsLockTimeout(err) && !sqlstate.Is(err, queryCanceled) {
+		if !pgsession.IsLockTimeout(err) && !sqlstate.Is(err, sqlstate.QueryCanceled) {
 			return result, err
 		}
 	}

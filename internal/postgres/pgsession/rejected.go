@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/rs/zerolog"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // IsQueryError reports that the server has answered a query, and not a login, with an error of any kind.
@@ -16,15 +18,12 @@ func IsQueryError(err error) bool {
 // IsRejected reports that the server has rejected a statement, and would do so again. A failed login, a lost connection
 // and an interrupted statement are not rejections: they say nothing about the statement, so it must be retried.
 func IsRejected(err error) bool {
-	const (
-		queryCanceled       = "57014" // by an administrator, or by statement_timeout
-		transactionRollback = "40"    // the class of deadlocks and of conflicts with recovery
-	)
+	const transactionRollback = "40" // the class of deadlocks and of conflicts with recovery
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || pg.SeverityUnlocalized != "ERROR" {
 		return false
 	}
-	return pg.Code != queryCanceled && !strings.HasPrefix(pg.Code, transactionRollback) && !IsLockTimeout(err) && !IsTimeout(err)
+	return pg.Code != sqlstate.QueryCanceled && !strings.HasPrefix(pg.Code, transactionRollback) && !IsLockTimeout(err) && !IsTimeout(err)
 }
 
 // LogLevel is for an error that the caller goes on after. Other failures than a rejection are reported by whatever reconnects.

@@ -11,6 +11,8 @@ const (
 	InsufficientPrivilege = "42501"
 	// CannotConnectNow is the SQLSTATE of a login to a server that is starting or shutting down.
 	CannotConnectNow = "57P03"
+	// QueryCanceled is the SQLSTATE of a statement that an administrator or statement_timeout has interrupted.
+	QueryCanceled = "57014"
 )
 
 // Is reports whether err has the SQLSTATE. The errors of both pgx and lib/pq provide it.
