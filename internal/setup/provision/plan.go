@@ -308,7 +308,7 @@ func (p *planner) describeResult() {
 		return
 	}
 	if p.first {
-		p.note("events written before the relay's first start are not sent, unless it has %s",
+		p.note("events written before the relay's first start are not sent, unless their rows are still in the table and it has %s",
 			repair.Setting("snapshot.mode", "initial"))
 	}
 	p.noteUnprovableDelivery()
