@@ -27,7 +27,7 @@ func measureBusyDatabase(ctx context.Context, l *lab) (*board, error) {
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: append(l.recommended(), l.defaultDebezium()...), rounds: l.rounds, timeout: longRunTimeout}
+	plan := trial{contenders: append(l.recommended(), l.debeziums(latencyConnector, latencyWorker)...), rounds: l.rounds, timeout: longRunTimeout}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, sparseRate, func(live *liveRun) (result, error) {
 			r := &busyRun{liveRun: live, window: l.window}

@@ -51,6 +51,9 @@ var columns = map[section][]metric{
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
 }
 
+// alsoWithRange are the metrics besides a section's main one for which the README quotes a range.
+var alsoWithRange = map[section]metric{sustainedRate: memory, busyDatabase: median}
+
 func sectionList() string {
 	var names []string
 	for _, s := range slices.Sorted(maps.Keys(columns)) {
@@ -76,10 +79,24 @@ type comparison struct {
 	title   string
 	run     func(context.Context, *lab) (*board, error)
 	goals   []goal
+	quoted  bool // the README compares the relay with Debezium on this workload
 }
+
+func inReadme(c comparison) comparison {
+	c.quoted = true
+	return c
+}
+
+// quotedRounds is the fewest runs of each program behind a comparison in the README, because Debezium's results vary widely.
+const quotedRounds = 3
 
 func (c comparison) measure(ctx context.Context, l *lab) (*board, error) {
 	l.say("%s", c.title)
+	if c.quoted && l.write && l.debezium {
+		rounds, referenceRounds := l.rounds, l.referenceRounds
+		defer func() { l.rounds, l.referenceRounds = rounds, referenceRounds }()
+		l.rounds, l.referenceRounds = max(rounds, quotedRounds), max(referenceRounds, quotedRounds)
+	}
 	b, err := c.run(ctx, l)
 	if b != nil {
 		b.goals = c.goals
@@ -167,8 +184,8 @@ func catalog() []comparison {
 		streamed(long, "10 rows of 100 kB per transaction",
 			shape{rows: 2_000, perTxn: 10, payload: 100_000, who: (*lab).usual}),
 
-		drained(sustainedRate, extra, "long backlog",
-			shape{rows: 2_000_000, perTxn: 1, timeout: 5 * time.Minute, who: (*lab).relayAndDebezium}),
+		inReadme(drained(sustainedRate, extra, "long backlog",
+			shape{rows: 2_000_000, perTxn: 1, timeout: 5 * time.Minute, who: (*lab).relayAndDebezium})),
 
 		drained(polled, short, "polling",
 			shape{rows: 300_000, perTxn: 100, close: true, who: (*lab).pollers}, pollingGoals...),
@@ -195,16 +212,17 @@ func catalog() []comparison {
 		tableRead("distant database, resend", "-resend", "true", "-resend.confirm"),
 
 		live(long, 50, (*lab).liveQuiet, sameLatencyGoal),
-		live(short, 500, (*lab).liveEverybody, atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal),
+		inReadme(live(short, 500, (*lab).liveEverybody,
+			atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal)),
 		live(long, 2000, (*lab).live),
 		live(extra, 5000, (*lab).liveBusy),
 
-		steadily(databaseCost, short, "one table at 500 events/s", workload{tables: 1, active: 1, rate: 500, who: (*lab).payers},
+		inReadme(steadily(databaseCost, short, "one table at 500 events/s", workload{tables: 1, active: 1, rate: 500, who: (*lab).payers},
 			relative(nameRecover, nameRelay, serverLoad, 1.2), relative(namePolling, nameRelay, serverLoad, 1.4), atMost(namePolling, median, 20),
-			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameRecover, renamed(nameRecover, nameBaseline), serverLoad, 1.15)),
+			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameRecover, renamed(nameRecover, nameBaseline), serverLoad, 1.15))),
 		steadily(databaseCost, normal, "one idle table", workload{tables: 1, who: (*lab).idlers},
 			append(noCostlierGoals(), atMost(nameEmbedded, memory, 100))...),
-		{section: busyDatabase, size: short, title: "1% events", run: measureBusyDatabase, goals: busyDatabaseGoals},
+		inReadme(comparison{section: busyDatabase, size: short, title: "1% events", run: measureBusyDatabase, goals: busyDatabaseGoals}),
 		steadily(tenants, long, "300 idle tables", workload{tables: 300, who: (*lab).idleTenants}, idleTenantGoals()...),
 		steadily(tenants, normal, "tenants, 1% active", workload{tables: 1000, active: 10, rate: 100, prunes: true, who: (*lab).busyTenants},
 			busyTenantGoals()...),

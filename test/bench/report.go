@@ -74,7 +74,12 @@ func (r report) Table(s section) (string, error) {
 				line = append(line, cell(times, only(sum(b.values(name, main)).median/sum(b.values(b.Names[0], main)).median)))
 			}
 			for _, m := range metrics[1:] {
-				line = append(line, cell(formats[m].print, only(b.figure(name, m))))
+				shown := only(b.figure(name, m))
+				if alsoWithRange[s] == m {
+					all := sum(b.values(name, m))
+					shown.min, shown.max = all.min, all.max
+				}
+				line = append(line, cell(formats[m].print, shown))
 			}
 			lines, title = append(lines, line), ""
 		}
