@@ -114,7 +114,7 @@ func TestWatchdogSeesEveryStall(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			var s setup
-			if test.own {
+			if test.own || test.busy { // other tests must not delay the commit of the stalled event
 				s.server = pgtest.New(t, pgserver.Config{})
 			}
 			l := newLinkedRig(t, s)
@@ -122,6 +122,9 @@ func TestWatchdogSeesEveryStall(t *testing.T) {
 			rows := l.insert(t, "a")
 			l.arrive(t, rows)
 			p.AwaitReady(t)
+			if test.busy {
+				rows = append(rows, postponeIdleCheck(t, l, p)...)
+			}
 			end := test.begin(t, l)
 			if test.busy {
 				rows = append(rows, l.insert(t, "b")...)
@@ -134,6 +137,16 @@ func TestWatchdogSeesEveryStall(t *testing.T) {
 			nothingLost(t, l.finish(t, p, rows))
 		})
 	}
+}
+
+// postponeIdleCheck delivers one more event, and returns it. A producer reports unreachable brokers eight seconds after their
+// last response, and a waiting event five seconds after its commit. Only a recent response lets the second report come first.
+func postponeIdleCheck(t *testing.T, l *linkedRig, p *proctest.Relay) []judge.Committed {
+	t.Helper()
+	rows := l.insert(t, "recent")
+	l.arrive(t, rows)
+	p.AwaitUnacked(t, 0)
+	return rows
 }
 
 // freezeWalsender stops the server's process that serves the relay.
