@@ -137,3 +137,16 @@ func TestRelayOfMessagesPassesOverOtherRelaysTableDuringLock(t *testing.T) {
 	r.Exec(r.InsertSQL())
 	r.awaitEvent(r.emit())
 }
+
+func TestSetupForMessagesSaysThatEarlierOnesAreNotSent(t *testing.T) {
+	t.Parallel()
+	const note = "events written before the relay's first start are not sent"
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox`)
+	r.onlyMessages()
+	requireInOrder(t, r.SetUp(), note)
+
+	r.stream()
+	r.awaitEvent(r.emit())
+	requireNone(t, r.SetUp(), note)
+}

@@ -304,12 +304,12 @@ func (p *planner) describeResult() {
 		p.warn("replication slot %q is %s, and the relay may have run before. The setup does not replace a slot: "+
 			"the relay recovers the events if it has a checkpoint, and otherwise exits with code 3 and says what to do", p.Script.Name, p.slot.State)
 	}
-	if p.tracked || len(p.wanted) == 0 {
-		return
-	}
-	if p.first {
+	if p.first && !p.tracked {
 		p.note("events written before the relay's first start are not sent, unless their rows are still in the table and it has %s",
 			repair.Setting("snapshot.mode", "initial"))
+	}
+	if p.tracked || len(p.wanted) == 0 {
+		return
 	}
 	p.noteUnprovableDelivery()
 	if !p.NoRecovery {
