@@ -110,6 +110,8 @@ func (o *operator) redriveDeadLetters(deadTopic string) (id string) {
 		}
 		return nil
 	})
+	// The relay would take a deletion before its checkpoint for that of a writer, and the resend would then exit with code 3.
+	o.Await(`SELECT EXISTS (SELECT FROM outbox_relay r JOIN outbox o ON o.position <= r.done WHERE o.id = $1::text::uuid)`, id)
 	o.Exec(`DELETE FROM outbox WHERE id = '` + gone + `'; DELETE FROM audit.ledger WHERE event = '` + gone + `'`)
 	report := o.MustShell(relayCommand + ` -verify "id = '` + id + `'"`)
 	requireWords(o.t, report, id+`": dead-lettered`, "dead letter in topic "+deadTopic, "RECORD_TOO_LARGE")
