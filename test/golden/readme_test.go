@@ -30,10 +30,13 @@ func TestReadme(t *testing.T) {
 		records.Header{Key: "createdAt", Value: []byte("2026-02-03T03:05:06.789000Z")})
 	message := row("outbox.event.Order", 0, "1", "10711fa5", `{"total":12.5}`)
 	message.Headers[0].Value = []byte("59a42efd-b015-44a9-9dde-cb36d9002425")
+	mixedArray := row("outbox.event.Order", 0, "1", "10711fa5", `{"prices": [10, 10.5]}`)
 	for _, tt := range []readme{
 		{"A table with other columns", `INSERT INTO outbox VALUES
 			('a0000000-0000-4000-8000-000000000001', 'Order', '10711fa5', 'OrderCreated', '{"total": 12.50}', '2026-02-03 04:05:06.789+01')`, table},
 		{"An outbox without a table", "", message},
+		{"An outbox without a table", `SELECT pg_logical_emit_message(true, 'outbox', '{"id": "a0000000-0000-4000-8000-000000000001",
+			"aggregatetype": "Order", "aggregateid": "10711fa5", "payload": {"prices": [10, 10.5]}}')`, mixedArray},
 	} {
 		t.Run(tt.chapter, func(t *testing.T) {
 			t.Parallel()
