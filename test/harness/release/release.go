@@ -28,10 +28,11 @@ const (
 	Seventh Version = "44e88a92"
 	Eighth  Version = "9cb72235"
 	Ninth   Version = "9f39fdb2"
+	Tenth   Version = "fe005c3a"
 )
 
 // All lists the releases, oldest first.
-var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh, Eighth, Ninth}
+var All = []Version{First, Second, Third, Fourth, Fifth, Sixth, Seventh, Eighth, Ninth, Tenth}
 
 // Relay returns the path of the release's outbox-relay.
 func Relay(t testing.TB, version Version) string {
