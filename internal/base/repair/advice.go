@@ -14,6 +14,10 @@ type Advice struct {
 	Then   string
 	Step   SetupStep // that includes Repair
 	Setup  *Setup    // the repair is -setup, whose command line only the caller knows
+
+	// Procedure is the same advice in steps, or nil. Inline is the part of Cause that its instructions repeat.
+	Procedure *Procedure
+	Inline    string
 }
 
 // Explain separates an error's cause from its repair. The cause keeps the context that wrapping has added.
@@ -23,22 +27,36 @@ func Explain(err error) Advice {
 	}
 	p, ok := errors.AsType[*Problem](err)
 	if !ok {
-		return Advice{Cause: err.Error()}
+		return explainWithoutRepair(err)
 	}
 	advice := Advice{
 		Cause:  withoutRepair(err, p, p.Err),
 		Repair: cmp.Or(strings.Join(p.SQL, "; "), strings.Join(p.details().lines, "\n"), p.Start),
 		IsSQL:  len(p.SQL) > 0,
-		Then:   p.Then,
+		Then:   joinLines(p.Then),
 		Step:   p.details().step,
 	}
 	if p.Start != "" && advice.Repair != p.Start {
 		advice.Then = "start once with " + p.Start
 		if p.Then != "" {
-			advice.Then += "; then " + p.Then
+			advice.Then += "; then " + joinLines(p.Then)
 		}
 	}
+	if advice.Procedure = p.procedure(); advice.Procedure != nil {
+		advice.Inline = strings.TrimPrefix(p.Err.Error(), advice.Procedure.Cause.Error())
+	}
 	return advice
+}
+
+// explainWithoutRepair explains an error that offers no repair to programs. Any steps are part of its cause.
+func explainWithoutRepair(err error) Advice {
+	procedure, ok := errors.AsType[*Procedure](err)
+	if !ok {
+		return Advice{Cause: err.Error()}
+	}
+	inline := ". " + joinLines(procedure.Instructions())
+	cause := strings.Replace(err.Error(), procedure.Error(), procedure.Cause.Error()+inline, 1)
+	return Advice{Cause: cause, Procedure: procedure, Inline: inline}
 }
 
 // withoutRepair renders err as if it wrapped the cause instead of the problem.

@@ -20,6 +20,8 @@ type detailedCause struct {
 	error
 	lines []string // shell commands, options or lines of a file, which the cause introduces
 	step  SetupStep
+
+	procedure *Procedure // from which the problem was derived, or nil
 }
 
 func (c *detailedCause) Unwrap() error { return c.error }
@@ -32,7 +34,18 @@ func (p *Problem) details() detailedCause {
 	return detailedCause{}
 }
 
+// procedure returns nil unless the problem is printed as a procedure.
+func (p *Problem) procedure() *Procedure {
+	if procedure := p.details().procedure; procedure != nil && procedure.describes(p) {
+		return procedure
+	}
+	return nil
+}
+
 func (p *Problem) Error() string {
+	if procedure := p.procedure(); procedure != nil {
+		return procedure.Error()
+	}
 	text, separator := p.Err.Error(), "; "
 	if lines := p.details().lines; len(lines) > 0 {
 		text += ":\n\t" + strings.Join(lines, "\n\t")

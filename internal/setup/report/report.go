@@ -77,41 +77,64 @@ func Failure(check string, err error, code int) Finding {
 	return f
 }
 
-// Text writes one line for each finding.
-func (r *Report) Text(w io.Writer) error {
-	for _, f := range r.Checks {
-		f = f.pasteable()
-		line := f.headline()
-		if f.Repair != "" {
-			line += "; repair: " + strings.NewReplacer(";\n", "; ", "\n", "; ").Replace(f.Repair)
-		}
-		if f.Then != "" {
-			line = strings.TrimSuffix(line, ";") + "; then " + f.Then
-		}
-		if _, err := fmt.Fprintln(w, line); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// Text writes one line for each finding. Only the steps of a procedure follow on indented lines.
+func (r *Report) Text(w io.Writer) error { return r.write(w, Finding.line) }
 
 // Terminal is Text for a reader: each repair stands on its own lines, ready to copy.
-func (r *Report) Terminal(w io.Writer) error {
-	const indent = "\n             "
+func (r *Report) Terminal(w io.Writer) error { return r.write(w, Finding.block) }
+
+func (r *Report) write(w io.Writer, format func(Finding) string) error {
 	for _, f := range r.Checks {
-		f = f.pasteable()
-		text := f.headline()
-		if f.Repair != "" {
-			text += "; repair:" + indent + strings.ReplaceAll(f.Repair, "\n", indent)
-		}
-		if f.Then != "" {
-			text += "\n         then:" + indent + f.Then
+		text, isProcedure := f.procedure()
+		if !isProcedure {
+			text = format(f.pasteable())
 		}
 		if _, err := fmt.Fprintln(w, text); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (f Finding) line() string {
+	line := f.headline()
+	if f.Repair != "" {
+		line += "; repair: " + strings.NewReplacer(";\n", "; ", "\n", "; ").Replace(f.Repair)
+	}
+	if f.Then != "" {
+		line = strings.TrimSuffix(line, ";") + "; then " + f.Then
+	}
+	return line
+}
+
+func (f Finding) block() string {
+	const indent = "\n             "
+	text := f.headline()
+	if f.Repair != "" {
+		text += "; repair:" + indent + strings.ReplaceAll(f.Repair, "\n", indent)
+	}
+	if f.Then != "" {
+		text += "\n         then:" + indent + f.Then
+	}
+	return text
+}
+
+// procedure prints the steps of a finding as the log does. The headline keeps what the check has added to the message.
+func (f Finding) procedure() (text string, ok bool) {
+	if f.Err == nil {
+		return "", false
+	}
+	advice := repair.Explain(f.Err)
+	before, after, found := strings.Cut(f.Message, advice.Inline)
+	if advice.Procedure == nil || !found {
+		return "", false
+	}
+	if f.Setup != nil { // -setup must run anyway, and includes the statements
+		advice.Procedure = advice.Procedure.WithCommand(f.Repair)
+	}
+	const indent = "\n         "
+	f.Message = before + after
+	return f.headline() + "." + indent + strings.ReplaceAll(advice.Procedure.Instructions(), "\n", indent), true
 }
 
 func (f *Finding) headline() string {
