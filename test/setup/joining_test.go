@@ -36,9 +36,7 @@ func TestSetupFailsUntilTheRowsOfAnAddedTableCanBeSent(t *testing.T) {
 			const blocked = "the existing rows of a new outbox cannot be sent"
 			d.setUp("", 2, blocked)
 			d.runPrintedSQL(d.setUp("", 2, blocked)) // a retry alone must not succeed
-			if out := d.setUp("", 0); strings.Contains(out, "duplicates") {
-				t.Errorf("the table replaces none:\n%s", out)
-			}
+			d.setUp("", 0)
 			d.write("added", 3, 4)
 			d.start(d.command)
 			d.awaitEvents(1, 4)
@@ -46,9 +44,28 @@ func TestSetupFailsUntilTheRowsOfAnAddedTableCanBeSent(t *testing.T) {
 	}
 }
 
+const duplicateHazard = "copied from another outbox, or sent by another relay, become duplicates"
+
+func TestSetupWarnsAboutEveryJoiningTableWithRows(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"replication", "polling"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, newest(t), "", "mode="+mode, "table.include.list=public.outbox,public.clone.*")
+			d.setUp("", 0)
+			d.write("outbox", 1, 3)
+			d.asAdmin(`CREATE TABLE clone_empty (LIKE outbox INCLUDING ALL); CREATE TABLE clone_full (LIKE outbox INCLUDING ALL);
+				INSERT INTO clone_full OVERRIDING USER VALUE SELECT * FROM outbox`)
+			out := d.setUp("", 0, "public.clone_full already has 3 rows") + d.setUp("", 0)
+			if n := strings.Count(out, duplicateHazard); n != 1 {
+				t.Errorf("%d warnings, want none for the empty table or the repeated setup:\n%s", n, out)
+			}
+		})
+	}
+}
+
 func TestWarningsAboutAReplacementTableWithRows(t *testing.T) {
 	t.Parallel()
-	const hazard = "copied from an earlier outbox become duplicates"
 	for _, mode := range []string{"replication", "polling"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
@@ -61,12 +78,12 @@ func TestWarningsAboutAReplacementTableWithRows(t *testing.T) {
 			d.asAdmin(`ALTER TABLE outbox RENAME TO previous; CREATE TABLE outbox (LIKE previous INCLUDING ALL);
 				INSERT INTO outbox OVERRIDING SYSTEM VALUE SELECT * FROM previous; DROP TABLE previous`)
 			wait.Until(t, timeout, "the relay asks for the setup, with the warning", func(context.Context) error {
-				if log := running.Stderr(); !strings.Contains(log, hazard) {
+				if log := running.Stderr(); !strings.Contains(log, duplicateHazard) {
 					return fmt.Errorf("its log is %s", log)
 				}
 				return nil
 			})
-			d.setUp("", 0, "public.outbox already has 3 rows", hazard)
+			d.setUp("", 0, "public.outbox already has 3 rows", duplicateHazard)
 		})
 	}
 }

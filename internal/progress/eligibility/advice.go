@@ -86,9 +86,9 @@ func cautionIfColumnChanged(ctx context.Context, conn *pgx.Conn, c *progress.Con
 	return problems
 }
 
-// ReplacementHazard warns about a new outbox that may take the place of another one.
-const ReplacementHazard = "Once it is set up, all of its rows are sent, so any that were copied from an earlier outbox become duplicates, " +
-	"even with exactly-once delivery (see docs/recipes.md#partitioning-an-existing-outbox)"
+// ReplacementHazard warns about a new outbox whose rows may have been delivered before.
+const ReplacementHazard = "Once it is set up, all of its rows are sent. Any that were copied from another outbox, or sent by another relay, " +
+	"become duplicates, even with exactly-once delivery (see docs/design/setup.md#a-table-that-joins-later)"
 
 // WarnIfReplacing adds ReplacementHazard to a request for the setup of a new table, if the relay has lost another one.
 // The warning of the setup itself can be too late, because a running relay starts to send within seconds.

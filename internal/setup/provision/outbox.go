@@ -216,7 +216,7 @@ func (p *planner) track(step *Step, t *table) {
 			"To send them, run outbox-relay with %s set to only this table, and -resend true", t, repair.Option("table.include.list"))
 	case start.Adopt:
 		text += ", starting at its first row"
-		p.warnAboutReplacement(t)
+		p.warnAboutJoiningRows(t)
 	}
 	step.add(Track, text, p.Script.Track(t.Name, start))
 }
