@@ -21,6 +21,9 @@ import (
 func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []dbstate.RankedTable) error {
 	tables := selected
 	if len(selected) == 0 {
+		if found, err := n.selectsPartition(ctx, conn); found || err != nil {
+			return err
+		}
 		if tables = dbstate.Candidates(others); len(tables) > 0 {
 			n.withdrawSetup()
 		}
@@ -38,6 +41,15 @@ func (n *notes) suggest(ctx context.Context, conn *pgx.Conn, selected, others []
 		}
 	}
 	return nil
+}
+
+// selectsPartition reports whether the lists match a partition, which is never a ranked table. Other relays may read
+// its siblings, so the advice to relay its parent would duplicate their events.
+func (n *notes) selectsPartition(ctx context.Context, conn *pgx.Conn) (bool, error) {
+	all, err := dbstate.Relations(ctx, dbstate.On(conn))
+	return slices.ContainsFunc(all, func(r dbstate.Relation) bool {
+		return r.Partition && n.Replication.Tables.Match(r.Schema, r.Table)
+	}), err
 }
 
 // The options that select tables.
