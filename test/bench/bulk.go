@@ -13,20 +13,20 @@ const (
 )
 
 // measureBulkJob measures how long a large transaction on another table delays events.
-func measureBulkJob(ctx context.Context, l *lab) (*board, error) {
+func measureBulkJob(ctx context.Context, l *lab, reps repetitions) (*board, error) {
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
 	batched := l.recovering()
 	batched.name += ", batches"
 	plan := trial{
-		contenders: append([]contender{l.recovering(), batched, l.polling()}, tunedOnly(l.debeziums(latencyConnector, latencyWorker))...),
-		rows:       l.scaled(shape{rows: bulkRows}).rows,
-		rounds:     1, // the differences are large, and a round takes minutes
-		timeout:    longRunTimeout,
+		contenders:  append([]contender{l.recovering(), batched, l.polling()}, tunedOnly(l.debeziums(latencyConnector, latencyWorker))...),
+		rows:        l.scaled(shape{rows: bulkRows}).rows,
+		repetitions: singleRound, // the differences are large, and a round takes minutes
+		timeout:     longRunTimeout,
 	}
 	if l.full {
-		plan.rounds = l.rounds
+		plan.repetitions = reps
 	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, sparseRate, func(live *liveRun) (result, error) {

@@ -23,11 +23,11 @@ var busyDatabaseGoals = []goal{
 }
 
 // measureBusyDatabase measures what each contender costs in a database where most transactions have no event.
-func measureBusyDatabase(ctx context.Context, l *lab) (*board, error) {
+func measureBusyDatabase(ctx context.Context, l *lab, reps repetitions) (*board, error) {
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: append(l.recommended(), l.debeziums(latencyConnector, latencyWorker)...), rounds: l.rounds, timeout: longRunTimeout}
+	plan := trial{contenders: append(l.recommended(), l.debeziums(latencyConnector, latencyWorker)...), repetitions: reps, timeout: longRunTimeout}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, sparseRate, func(live *liveRun) (result, error) {
 			r := &busyRun{liveRun: live, window: l.window}

@@ -30,6 +30,7 @@ const (
 	bulkJob       section = "bulk-job"
 	tenants       section = "tenants"
 	largeOutboxes section = "large-outbox"
+	scaling       section = "scaling"
 )
 
 // columns are the metrics of each section's table, the main one first.
@@ -49,6 +50,7 @@ var columns = map[section][]metric{
 	bulkJob:       {highestLatency, spilled},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
+	scaling:       {combinedCPU, serverCPU, relayCPU, brokerCPU, speed, capacity, memory},
 }
 
 // alsoWithRange are the metrics besides a section's main one for which the README quotes a range.
@@ -77,7 +79,7 @@ type comparison struct {
 	section section
 	size    size
 	title   string
-	run     func(context.Context, *lab) (*board, error)
+	run     func(context.Context, *lab, repetitions) (*board, error)
 	goals   []goal
 	quoted  bool // the README compares the relay with Debezium on this workload
 }
@@ -90,14 +92,17 @@ func inReadme(c comparison) comparison {
 // quotedRounds is the fewest runs of each program behind a comparison in the README, because Debezium's results vary widely.
 const quotedRounds = 3
 
+func (o *options) repetitionsOf(c comparison) repetitions {
+	fewest := 1
+	if c.quoted && o.write && o.debezium {
+		fewest = quotedRounds
+	}
+	return repetitions{rounds: max(o.rounds, fewest), referenceRounds: max(o.referenceRounds, fewest)}
+}
+
 func (c comparison) measure(ctx context.Context, l *lab) (*board, error) {
 	l.say("%s", c.title)
-	if c.quoted && l.write && l.debezium {
-		rounds, referenceRounds := l.rounds, l.referenceRounds
-		defer func() { l.rounds, l.referenceRounds = rounds, referenceRounds }()
-		l.rounds, l.referenceRounds = max(rounds, quotedRounds), max(referenceRounds, quotedRounds)
-	}
-	b, err := c.run(ctx, l)
+	b, err := c.run(ctx, l, l.repetitionsOf(c))
 	if b != nil {
 		b.goals = c.goals
 	}
@@ -110,7 +115,7 @@ func (c comparison) selector() string {
 }
 
 func drained(in section, size size, title string, s shape, goals ...goal) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.drain(ctx, s) }
+	run := func(ctx context.Context, l *lab, reps repetitions) (*board, error) { return l.drain(ctx, s, reps) }
 	return comparison{section: in, size: size, title: title, run: run, goals: append(goals, memoryGoal)}
 }
 
@@ -139,23 +144,27 @@ func tableRead(title string, args ...string) comparison {
 }
 
 func live(size size, rate int, who func(*lab) []contender, goals ...goal) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.flow(ctx, rate, who(l)) }
+	run := func(ctx context.Context, l *lab, reps repetitions) (*board, error) {
+		return l.flow(ctx, rate, who(l), reps)
+	}
 	return comparison{section: latency, size: size, title: thousands(float64(rate)) + " events/s", run: run, goals: append(goals, liveGoals...)}
 }
 
 func steadily(in section, size size, title string, w workload, goals ...goal) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.cost(ctx, w) }
+	run := func(ctx context.Context, l *lab, reps repetitions) (*board, error) { return l.cost(ctx, w, reps) }
 	return comparison{section: in, size: size, title: title, run: run, goals: goals}
 }
 
 func gapped(size size, n int) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.gaps(ctx, n) }
+	run := func(ctx context.Context, l *lab, reps repetitions) (*board, error) { return l.gaps(ctx, n, reps) }
 	title := "up to " + thousands(float64(n)) + " open gaps"
 	return comparison{section: gaps, size: size, title: title, run: run, goals: []goal{gapGoal, memoryGoal}}
 }
 
 func verified(size size, title string, s shape, goals ...goal) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.verify(ctx, s, size) }
+	run := func(ctx context.Context, l *lab, reps repetitions) (*board, error) {
+		return l.verify(ctx, s, size, reps)
+	}
 	return comparison{section: verification, size: size, title: title, run: run, goals: append(goals, atMost(nameRelay, verifyMemory, 256))}
 }
 
@@ -235,5 +244,10 @@ func catalog() []comparison {
 		largeComparison("large outbox, ten times the rows", largestOutbox),
 
 		{section: bulkJob, size: normal, title: "bulk job", run: measureBulkJob},
+
+		scaledOut("separate servers", layout{servers: mostRelays, tables: 1, rows: 200_000, needs: forRecovery},
+			relative(relaysName(mostRelays), relaysName(1), combinedCPU, 1.2)),
+		scaledOut("split tables, streaming", layout{servers: 1, tables: mostRelays, rows: 400_000, needs: forRecovery}),
+		scaledOut("split tables, polling", layout{servers: 1, tables: mostRelays, rows: 400_000, needs: forPolling}),
 	}
 }

@@ -15,11 +15,19 @@ const runTimeout = 90 * time.Second
 // brokerWarmUps precede the first backlog. Until its JVM has compiled the hot code, the broker needs three times the CPU.
 const brokerWarmUps = 4
 
+// repetitions are the numbers of runs in a comparison.
+type repetitions struct {
+	rounds          int
+	referenceRounds int // the reference programs take part only in that many of them
+}
+
+var singleRound = repetitions{rounds: 1, referenceRounds: 1}
+
 // trial says who is compared, and how often.
 type trial struct {
+	repetitions
 	contenders []contender
-	rows       int // of the backlog, if they share one
-	rounds     int
+	rows       int           // of the backlog, if they share one
 	warmUps    int           // unrecorded runs of the first contender
 	timeout    time.Duration // of one run; defaults to runTimeout
 }
@@ -60,7 +68,7 @@ func (l *lab) compare(ctx context.Context, t trial, run func(context.Context, co
 	}
 	for round := range t.rounds {
 		for turn := range t.contenders {
-			if c := t.contenders[(round+turn)%len(t.contenders)]; !c.reference || round < l.referenceRounds {
+			if c := t.contenders[(round+turn)%len(t.contenders)]; !c.reference || round < t.referenceRounds {
 				b.Runs[c.name][round] = once(fmt.Sprint("round ", round+1), c)
 			}
 		}

@@ -39,7 +39,7 @@ func (w workload) of(c contender, maxRows int) workload {
 const probeRate = 20
 
 // cost measures what each contender costs the database under a steady load. Each has one database for all its rounds.
-func (l *lab) cost(ctx context.Context, w workload) (b *board, err error) {
+func (l *lab) cost(ctx context.Context, w workload, reps repetitions) (b *board, err error) {
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (l *lab) cost(ctx context.Context, w workload) (b *board, err error) {
 			err = errors.Join(err, db.drop())
 		}
 	}()
-	plan := trial{contenders: w.who(l), rounds: l.rounds, timeout: 3 * time.Minute}
+	plan := trial{contenders: w.who(l), repetitions: reps, timeout: 3 * time.Minute}
 	if w.prunes && !l.full { // it shows growth by a factor of ten, and each round takes minutes
 		plan.rounds = 1
 	}

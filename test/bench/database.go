@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -31,6 +32,7 @@ const (
 // database holds an empty outbox table that is ready for relays, and slots that see all that is written from then on.
 type database struct {
 	lab    *lab
+	server *pgserver.Server
 	name   string
 	setup  setup
 	conn   *pgx.Conn
@@ -41,7 +43,7 @@ type database struct {
 
 // newDatabase makes a database. The caller must call drop, also after an error.
 func (l *lab) newDatabase(ctx context.Context, name string, setup setup) (*database, error) {
-	db := &database{lab: l, name: name, setup: setup}
+	db := &database{lab: l, server: l.postgres, name: name, setup: setup}
 	if err := l.postgres.CreateDatabase(ctx, name); err != nil {
 		return db, err
 	}
@@ -67,20 +69,20 @@ func (l *lab) newDatabase(ctx context.Context, name string, setup setup) (*datab
 	if err := db.exec(ctx, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", origin); err != nil || setup != forRecovery {
 		return db, err
 	}
-	return db, db.checkpointOrigin(ctx)
+	return db, db.checkpointOrigin(ctx, "public.outbox")
 }
 
 // checkpointOrigin leaves the state of a relay that ran with -slot.recover before the first row was written.
-func (db *database) checkpointOrigin(ctx context.Context) (err error) {
+func (db *database) checkpointOrigin(ctx context.Context, tables string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	l := db.lab
-	p, err := l.recovering().start(ctx, job{db: db, dsn: l.postgres.DSN(db.name), slot: origin, bootstrap: l.kafka.Bootstrap()})
+	p, err := l.recovering().start(ctx, job{db: db, dsn: db.server.DSN(db.name), slot: origin, tables: tables, bootstrap: l.kafka.Bootstrap()})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
-	if err := db.await(ctx, "SELECT checkpoint_at IS NOT NULL FROM outbox_relay WHERE name = $1", origin); err != nil {
+	if err := db.await(ctx, "SELECT bool_and(checkpoint_at IS NOT NULL) FROM outbox_relay WHERE name = $1", origin); err != nil {
 		return withOutput(err, p)
 	}
 	_, err = p.Stop(ctx)
@@ -139,7 +141,7 @@ func (db *database) fill(ctx context.Context, s shape) (err error) {
 		err = db.fillInBulk(ctx, s)
 	} else {
 		err = load.Backlog(ctx, load.BacklogConfig{
-			DSN: db.lab.postgres.DSN(db.name), Rows: s.rows, RowsPerTxn: s.perTxn, PayloadBytes: s.payload, AggregateTypes: s.kinds(),
+			DSN: db.server.DSN(db.name), Rows: s.rows, RowsPerTxn: s.perTxn, PayloadBytes: s.payload, AggregateTypes: s.kinds(),
 		})
 	}
 	if err != nil {
@@ -166,7 +168,7 @@ func (db *database) fillInBulk(ctx context.Context, s shape) error {
 
 // hold begins a transaction that writes to the table, and stays open until the database is dropped.
 func (db *database) hold(ctx context.Context) (err error) {
-	if db.held, err = pgx.Connect(ctx, db.lab.postgres.DSN(db.name)); err != nil {
+	if db.held, err = pgx.Connect(ctx, db.server.DSN(db.name)); err != nil {
 		return err
 	}
 	_, err = db.held.Exec(ctx, "BEGIN; INSERT INTO outbox (id, aggregatetype, aggregateid, type) VALUES (gen_random_uuid(), 'held', 'held', 'held')")
@@ -177,7 +179,7 @@ func (db *database) hold(ctx context.Context) (err error) {
 func (db *database) drop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	return db.lab.postgres.DropDatabase(ctx, db.name)
+	return db.server.DropDatabase(ctx, db.name)
 }
 
 // spent is what PostgreSQL has used: processor time of all its processes, and WAL.
@@ -185,6 +187,6 @@ func (db *database) spent(ctx context.Context) (cpu time.Duration, wal int64, er
 	if err := db.conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_insert_lsn(), '0/0')::int8").Scan(&wal); err != nil {
 		return 0, 0, fmt.Errorf("ask for the end of the WAL: %w", err)
 	}
-	cpu, err = familyCPU(db.lab.postgres.Pid())
+	cpu, err = familyCPU(db.server.Pid())
 	return cpu, wal, err
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // drain measures how fast each contender drains the same backlog.
-func (l *lab) drain(ctx context.Context, s shape) (b *board, err error) {
+func (l *lab) drain(ctx context.Context, s shape, reps repetitions) (b *board, err error) {
 	s, contenders := l.scaled(s), s.who(l)
 	needs := contenders[0].needs
 	for _, c := range contenders {
@@ -28,12 +28,12 @@ func (l *lab) drain(ctx context.Context, s shape) (b *board, err error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: contenders, rows: s.rows, rounds: l.rounds, warmUps: 1, timeout: s.timeout}
+	plan := trial{contenders: contenders, rows: s.rows, repetitions: reps, warmUps: 1, timeout: s.timeout}
 	if s.timeout > 0 {
 		plan.warmUps = 0
 	}
-	if s.close && !l.quick && l.rounds > 1 {
-		plan.rounds = 2*l.rounds + 1
+	if s.close && !l.quick && reps.rounds > 1 {
+		plan.rounds = 2*reps.rounds + 1
 	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withJob(ctx, db, s, c, func(j job) (result, error) { return l.drainOnce(ctx, c, j) })

@@ -8,7 +8,7 @@ import (
 
 // gaps compares polling a backlog with n open gaps and one with a tenth as many. Each row is followed by an unused
 // position, and an open transaction keeps the relay from closing any of them.
-func (l *lab) gaps(ctx context.Context, n int) (b *board, err error) {
+func (l *lab) gaps(ctx context.Context, n int, reps repetitions) (b *board, err error) {
 	type backlog struct {
 		db    *database
 		shape shape
@@ -17,7 +17,7 @@ func (l *lab) gaps(ctx context.Context, n int) (b *board, err error) {
 	small := large
 	small.rows = large.rows / 10
 	backlogs := map[string]backlog{}
-	plan := trial{rounds: l.rounds}
+	plan := trial{repetitions: reps}
 	for _, s := range []shape{small, large} {
 		c := l.polling()
 		c.name += ", " + thousands(float64(s.rows)) + " gaps"

@@ -31,7 +31,7 @@ type largeOutbox struct {
 }
 
 func largeComparison(title string, rows int) comparison {
-	run := func(ctx context.Context, l *lab) (*board, error) { return l.large(ctx, rows) }
+	run := func(ctx context.Context, l *lab, _ repetitions) (*board, error) { return l.large(ctx, rows) }
 	var goals []goal
 	for _, name := range []string{nameFind, nameAudit, nameRedrive} {
 		goals = append(goals, atMost(name, memory, 256))
@@ -44,7 +44,7 @@ func (l *lab) large(ctx context.Context, rows int) (b *board, err error) {
 	if l.rows > 0 && l.rows < largestOutbox {
 		rows = max(10, rows*l.rows/largestOutbox)
 	}
-	db := &database{lab: l, name: "large"}
+	db := &database{lab: l, server: l.postgres, name: "large"}
 	defer func() { err = errors.Join(err, db.drop()) }()
 	if err := l.postgres.CreateDatabase(ctx, db.name); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (l *lab) large(ctx context.Context, rows int) (b *board, err error) {
 			return nil, err
 		}
 		operations := map[string]operation{}
-		plan := trial{rows: rows, rounds: 1, timeout: largeTimeout}
+		plan := trial{rows: rows, repetitions: singleRound, timeout: largeTimeout}
 		for _, op := range o.operations() {
 			operations[op.name] = op
 			plan.contenders = append(plan.contenders, contender{name: op.name})

@@ -13,11 +13,11 @@ import (
 
 // flow measures relays while rows are written at a rate per second: their startup, their latency, and how soon they are
 // back after a kill -9.
-func (l *lab) flow(ctx context.Context, rate int, contenders []contender) (*board, error) {
+func (l *lab) flow(ctx context.Context, rate int, contenders []contender, reps repetitions) (*board, error) {
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: contenders, rounds: l.rounds}
+	plan := trial{contenders: contenders, repetitions: reps}
 	if slices.ContainsFunc(contenders, func(c contender) bool { return c.transactional }) {
 		plan.warmUps = 1
 	}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/outbox-relay/outbox-relay/test/bench/floor"
@@ -80,6 +81,10 @@ func (l *lab) measure(ctx context.Context) (boards []*board, err error) {
 	if err != nil {
 		return nil, err
 	}
+	kept, err := l.keptResults()
+	if err != nil {
+		return nil, err
+	}
 	var errs []error
 	for _, c := range l.selected() {
 		var b *board
@@ -97,7 +102,7 @@ func (l *lab) measure(ctx context.Context) (boards []*board, err error) {
 		b.Section, b.Title, b.Facts = c.section, c.title, facts
 		boards = append(boards, b)
 		if l.write {
-			errs = append(errs, publish(l.root, boards...))
+			errs = append(errs, publish(l.root, slices.Concat(kept, boards)...))
 		}
 	}
 	return boards, errors.Join(errs...)

@@ -93,8 +93,12 @@ func TestDifferenceGoal(t *testing.T) {
 
 func TestFailedRunKeepsTheOthers(t *testing.T) {
 	t.Parallel()
-	l := &lab{options: options{referenceRounds: 1}, log: io.Discard}
-	plan := trial{rounds: 3, timeout: time.Millisecond, contenders: []contender{{name: "good"}, {name: "hangs"}, {name: "reference", reference: true}}}
+	l := &lab{log: io.Discard}
+	plan := trial{
+		repetitions: repetitions{rounds: 3, referenceRounds: 1},
+		timeout:     time.Millisecond,
+		contenders:  []contender{{name: "good"}, {name: "hangs"}, {name: "reference", reference: true}},
+	}
 	calls := map[string]int{}
 	b, err := l.compare(t.Context(), plan, func(ctx context.Context, c contender) (result, error) {
 		if calls[c.name]++; c.name == "hangs" {
@@ -204,7 +208,7 @@ func TestEverySection(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	o, err := parse([]string{
 		"-full", "-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
-		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|1% events|bulk job|ten times the rows",
+		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|1% events|bulk job|ten times the rows|separate servers|split tables",
 	}, &stderr)
 	if err != nil {
 		t.Fatal(err)

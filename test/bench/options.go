@@ -52,7 +52,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.BoolVar(&o.quick, "quick", false, "fewer and smaller workloads, without Debezium; takes a few minutes")
 	fs.BoolVar(&o.full, "full", false, "add the workloads that are not published, and run the other programs on more of them")
 	fs.BoolVar(&o.debezium, "debezium", true, "measure Debezium too")
-	fs.BoolVar(&o.write, "write", false, "replace all results in "+resultsFile+", "+pageFile+" and its chart")
+	fs.BoolVar(&o.write, "write", false, "replace all results in "+resultsFile+", "+pageFile+" and its chart; with -parts scaling, only that section")
 	fs.BoolVar(&o.render, "render", false, "regenerate "+pageFile+" and its chart from "+resultsFile+", and exit")
 	fs.IntVar(&o.rows, "rows", 0, "maximum `number` of rows in a backlog, and ten times the maximum number of tables")
 	fs.IntVar(&o.rounds, "rounds", 0, "`number` of runs of each program (default 3, or 2 with -quick)")
@@ -95,6 +95,9 @@ func (o *options) complete(parts, shapes, programs string) (err error) {
 		}
 		o.parts = append(o.parts, section(part))
 	}
+	if o.onlyScaling() {
+		o.debezium = false
+	}
 	if o.quick {
 		o.rounds, o.rows, o.debezium = cmp.Or(o.rounds, 2), cmp.Or(o.rows, 100_000), false
 	}
@@ -105,6 +108,8 @@ func (o *options) complete(parts, shapes, programs string) (err error) {
 	}
 	return nil
 }
+
+func (o *options) onlyScaling() bool { return slices.Equal(o.parts, []section{scaling}) }
 
 // selected returns the comparisons to measure.
 func (o *options) selected() []comparison {

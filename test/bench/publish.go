@@ -21,8 +21,17 @@ const (
 
 var generated = map[string]string{pageFile: pageTemplate, chartFile: chartTemplate}
 
-// publish replaces the published results with those of one run, and regenerates the page. Figures of different runs are not
-// comparable, so it keeps none of the earlier ones.
+// keptResults returns the published results that this run does not replace. Figures of different runs are not comparable, so
+// normally there are none. But the scaling section is compared only with itself, and can have a run of its own.
+func (o *options) keptResults() ([]*board, error) {
+	if !o.onlyScaling() {
+		return nil, nil
+	}
+	boards, err := loadResults(o.root)
+	return slices.DeleteFunc(boards, func(b *board) bool { return b.Section == scaling }), err
+}
+
+// publish replaces all published results, and regenerates the page.
 func publish(root string, measured ...*board) error {
 	r := report{Published: true}
 	for _, c := range catalog() {

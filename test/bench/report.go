@@ -36,7 +36,7 @@ func (r report) text(name string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// Facts describes the run that all figures come from.
+// Facts describes the run that all figures come from, except those of a SeparateScalingRun.
 func (r report) Facts() facts { return r.Boards[0].Facts }
 
 // Table returns the table of a section, whose first metric has a range and is related to the first program's. Without

@@ -50,6 +50,10 @@ const (
 	buffers    metric = "outbox_buffers"
 	kafkaBytes metric = "kafka_sent_mb"
 	pause      metric = "longest_wait_ms"
+
+	combinedCPU metric = "total_cpu_us_per_row"
+	relayCPU    metric = "relay_cpu_us_per_row"
+	capacity    metric = "estimated_rows_per_s"
 )
 
 // format says how a metric is shown.
@@ -95,6 +99,10 @@ var formats = map[metric]format{
 	transactionRate:  {heading: "Commits/s", print: rounded},
 	highestLatency:   {heading: "Highest latency, s", print: significant},
 	spilled:          {heading: "Spilled, MB", print: thousands},
+
+	combinedCPU: {heading: "Total CPU, µs/row", print: significant},
+	relayCPU:    {heading: "Relay CPU, µs/row", print: significant},
+	capacity:    {heading: "Estimated capacity, rows/s", print: rounded},
 }
 
 // result is what one run of a contender has shown.
@@ -102,7 +110,7 @@ type result map[metric]float64
 
 // String is the progress line of a run.
 func (r result) String() string {
-	for _, m := range []metric{resumed, verifySpeed, serverLoad, programLoad, highestLatency, median, speed, buffers} {
+	for _, m := range []metric{combinedCPU, resumed, verifySpeed, serverLoad, programLoad, highestLatency, median, speed, buffers} {
 		if value, ok := r[m]; ok {
 			return formats[m].print(value) + " (" + formats[m].heading + ")"
 		}

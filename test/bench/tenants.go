@@ -28,7 +28,7 @@ func tableNames(n int) []string {
 // the statements of new sessions. The caller must call drop, also after an error.
 func (l *lab) newTenantDatabase(ctx context.Context, tables int, needs setup) (db *database, err error) {
 	l.jobs++
-	db = &database{lab: l, name: fmt.Sprint("tenants_", l.jobs), setup: needs}
+	db = &database{lab: l, server: l.postgres, name: fmt.Sprint("tenants_", l.jobs), setup: needs}
 	dsn := l.postgres.DSN(db.name)
 	if err := l.postgres.CreateDatabase(ctx, db.name); err != nil {
 		return db, err
@@ -61,7 +61,7 @@ func (l *lab) newTenantDatabase(ctx context.Context, tables int, needs setup) (d
 
 // createTenants uses a transaction for each table, because one for all would exceed max_locks_per_transaction.
 func (db *database) createTenants(ctx context.Context, tables []string) error {
-	if err := load.CreateTable(ctx, db.lab.postgres.DSN(db.name)); err != nil {
+	if err := load.CreateTable(ctx, db.server.DSN(db.name)); err != nil {
 		return err
 	}
 	for _, table := range tables[1:] {

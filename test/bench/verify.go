@@ -7,7 +7,7 @@ import (
 )
 
 // verify measures -verify on a backlog that the relay has just sent. A long comparison runs only once.
-func (l *lab) verify(ctx context.Context, s shape, size size) (b *board, err error) {
+func (l *lab) verify(ctx context.Context, s shape, size size, reps repetitions) (b *board, err error) {
 	s = l.scaled(s)
 	db, err := l.newDatabase(ctx, "backlog", forStreaming)
 	defer func() { err = errors.Join(err, db.drop()) }()
@@ -17,7 +17,7 @@ func (l *lab) verify(ctx context.Context, s shape, size size) (b *board, err err
 	if err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: []contender{l.streaming()}, rows: s.rows, rounds: l.rounds}
+	plan := trial{contenders: []contender{l.streaming()}, rows: s.rows, repetitions: reps}
 	if size == long {
 		plan.rounds, plan.timeout = 1, 30*time.Minute
 	}

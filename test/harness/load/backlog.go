@@ -17,6 +17,7 @@ type BacklogConfig struct {
 	PayloadBytes   int      // about the size of each payload. Defaults to 300
 	Keys           int      // aggregate ids, used in turn. Defaults to 1000
 	AggregateTypes []string // used in turn. Defaults to "order"
+	Tables         []string // used in turn. Defaults to "outbox"; any other must exist
 }
 
 func (c BacklogConfig) withDefaults() BacklogConfig {
@@ -31,6 +32,9 @@ func (c BacklogConfig) withDefaults() BacklogConfig {
 	}
 	if len(c.AggregateTypes) == 0 {
 		c.AggregateTypes = []string{"order"}
+	}
+	if len(c.Tables) == 0 {
+		c.Tables = []string{"outbox"}
 	}
 	return c
 }
@@ -72,18 +76,30 @@ func (c BacklogConfig) block() string {
 	return fmt.Sprintf(`DO $backlog$
 DECLARE
 	types constant text[] := ARRAY[%[1]s]::text[];
+	keys constant bigint := %[5]d;
 	kinds constant bigint := array_length(types, 1);
 	pad constant text := left((SELECT string_agg(md5(random()::text), '') FROM generate_series(0, %[2]d / 32)), %[2]d);
 BEGIN
 	FOR i IN 0 .. %[3]d - 1 LOOP
-		-- One row by VALUES, not SELECT ... FROM generate_series: four times as many small transactions per second.
-		INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload)
-		VALUES (gen_random_uuid(), types[1 + i %% kinds], 'key-' || i / kinds %% %[5]d, 'Changed',
-			('{"pad": "' || pad || '", "version": ' || 1 + i / kinds / %[5]d || '}')::jsonb);
+		CASE i %% %[6]d %[7]s
+		END CASE;
 		IF (i + 1) %% %[4]d = 0 THEN
 			COMMIT;
 		END IF;
 	END LOOP;
 END
-$backlog$`, strings.Join(types, ", "), max(0, c.PayloadBytes-frame), c.Rows, c.RowsPerTxn, c.Keys)
+$backlog$`, strings.Join(types, ", "), max(0, c.PayloadBytes-frame), c.Rows, c.RowsPerTxn, c.Keys, len(c.Tables), c.inserts())
+}
+
+// inserts returns a branch of block's CASE for each table.
+func (c BacklogConfig) inserts() string {
+	var branches strings.Builder
+	for n, table := range c.Tables {
+		// One row by VALUES, not SELECT ... FROM generate_series: four times as many small transactions per second.
+		fmt.Fprintf(&branches, `
+		WHEN %d THEN INSERT INTO %s (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), types[1 + i %% kinds], 'key-' || i / kinds %% keys, 'Changed',
+			('{"pad": "' || pad || '", "version": ' || 1 + i / kinds / keys || '}')::jsonb);`, n, table)
+	}
+	return branches.String()
 }

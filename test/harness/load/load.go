@@ -24,6 +24,7 @@ type Config struct {
 	Keys    int // aggregate ids per type. Defaults to 1000
 
 	AggregateTypes []string // Defaults to "order" and "customer"
+	KeyPrefix      string   // precedes each aggregate id, so that several loads can share a topic
 	DefaultIDs     bool     // the table's default supplies the id, as for a serial column; otherwise it is a random uuid
 	PayloadBytes   int      // about the size of a payload. Defaults to 100
 	LargestPayload int      // sizes are drawn from PayloadBytes to this, each order of magnitude alike; 0 = all PayloadBytes

@@ -41,8 +41,8 @@ func prepare(ctx context.Context, config Config) error {
 			aggregatetype text, aggregateid text, version bigint NOT NULL DEFAULT 0, PRIMARY KEY (aggregatetype, aggregateid))`)
 		if err == nil {
 			_, err = conn.Exec(ctx, `INSERT INTO `+counters+` (aggregatetype, aggregateid)
-				SELECT t, 'key-' || k FROM unnest($1::text[]) t, generate_series(0, $2 - 1) k
-				ON CONFLICT DO NOTHING`, config.AggregateTypes, config.Keys)
+				SELECT t, $3::text || 'key-' || k FROM unnest($1::text[]) t, generate_series(0, $2 - 1) k
+				ON CONFLICT DO NOTHING`, config.AggregateTypes, config.Keys, config.KeyPrefix)
 		}
 		return err
 	})

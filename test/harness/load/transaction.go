@@ -69,7 +69,7 @@ func (w *writer) lock(ctx context.Context, tx pgx.Tx, keys int) (*transaction, e
 	c, t := w.load.config, &transaction{writer: w, versions: make(map[aggregate]int64)}
 	kinds, ids := make([]string, keys), make([]string, keys)
 	for i := range keys {
-		kinds[i], ids[i] = c.AggregateTypes[w.random.IntN(len(c.AggregateTypes))], fmt.Sprintf("key-%d", w.random.IntN(c.Keys))
+		kinds[i], ids[i] = c.AggregateTypes[w.random.IntN(len(c.AggregateTypes))], fmt.Sprintf("%skey-%d", c.KeyPrefix, w.random.IntN(c.Keys))
 		t.keys = append(t.keys, aggregate{kinds[i], ids[i]})
 	}
 	found, err := tx.Query(ctx, `SELECT aggregatetype, aggregateid, version FROM `+counters+`
