@@ -1,0 +1,161 @@
+package scaling_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const (
+	movingTable  = "billing.outbox"
+	stayingTable = "orders.outbox"
+	// The moving table is created first, so its progress row is the one that records the slot's position.
+	bothTables = movingTable + "," + stayingTable
+
+	// namesSQL lists the relays of which the server has a slot, a publication or progress.
+	namesSQL = `SELECT string_agg(name, ' ' ORDER BY name) FROM (SELECT split_part(name, ':', 1) AS name FROM outbox_relay
+		UNION SELECT slot_name FROM pg_replication_slots UNION SELECT pubname FROM pg_publication) names`
+)
+
+// beforeSplit returns a running relay of two busy tables, and a second one that is not set up.
+func beforeSplit(f *fleet) (first, second *relay) {
+	f.t.Helper()
+	first = f.firstRelay(f.newServer(), bothTables)
+	first.setUp()
+	first.start()
+	f.startWriting(first.db, "billing", "orders")
+	f.awaitDelivery()
+	return first, first.another(secondName, first.db, "")
+}
+
+// handOver follows steps 2 to 5. The application writes between all of them.
+func handOver(from, to *relay) {
+	f, term := from.fleet, terminal{from, to}
+	f.t.Helper()
+	if f.deletes {
+		f.stopWriting("billing")
+		from.drain()
+	}
+	from.stop()
+	to.stop()
+	f.awaitWrites()
+	term.follow(handOverTable, "old=outbox_relay", "old="+from.name(), "publication=outbox_relay", "publication="+from.options[publicationName],
+		"new=second", "new="+to.name(), "drained=false", "drained="+strconv.FormatBool(f.deletes))
+	f.awaitWrites()
+	kept := slices.DeleteFunc(strings.Split(from.options[tableList], ","), func(table string) bool { return table == movingTable })
+	from.options[tableList] = strings.Join(kept, ",")
+	to.options[tableList] = strings.TrimSuffix(movingTable+","+to.options[tableList], ",")
+	term.follow(adoptTable)
+	f.awaitWrites()
+}
+
+// resume follows step 6.
+func resume(f *fleet, relays ...*relay) {
+	f.t.Helper()
+	for _, r := range relays {
+		r.start()
+	}
+	if f.deletes {
+		f.startWriting(relays[0].db, "billing")
+	}
+	f.awaitDelivery()
+	for _, r := range relays {
+		r.setUp() // as every later deployment does
+		r.terminal().run("outbox-relay -config outbox.conf -check")
+	}
+}
+
+func TestTableMovesToASecondRelayAndBack(t *testing.T) {
+	inEveryProfile(t, func(t *testing.T, f *fleet) {
+		first, second := beforeSplit(f)
+		handOver(first, second)
+		resume(f, first, second)
+		first.requireNoRecovery()
+		if !f.deletes {
+			terminal{first, second}.follow(auditBoth)
+			first.requirePruning(stayingTable)
+			second.requirePruning(movingTable)
+		}
+
+		handOver(second, first)
+		resume(f, first)
+		first.terminal().follow(retireSecond)
+		first.terminal().follow(removeRole, "publication=outbox_relay", "publication="+secondName, "role=outbox_relay", "role="+second.role())
+		if names := first.db.query(namesSQL); names != defaultName {
+			t.Errorf("the server still has objects of %s", names)
+		}
+		if !f.deletes {
+			first.requirePruning(movingTable)
+		}
+		must(t, f.judge().ExactlyOnce()) // graceful shutdowns cause no duplicates, even without a transactional id
+	})
+}
+
+// The first relay's slot still has events of the table, which the second relay has sent meanwhile.
+func TestTableReturnsBeforeTheFirstRelayHasRestarted(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, streaming)
+	first, second := beforeSplit(f)
+	handOver(first, second)
+	second.start()
+	f.stopWriting("billing")
+	second.drain()
+	handOver(second, first)
+	resume(f, first)
+	f.startWriting(first.db, "billing")
+	must(t, f.judge().ExactlyOnce())
+}
+
+// A relay that once had slot recovery keeps a progress row for each table, but their positions are out of date.
+func TestTableMovesAfterSlotRecoveryWasTurnedOff(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, streaming)
+	first, second := beforeSplit(f)
+	first.stop()
+	f.deletes, first.options["slot.recover"], second.options["slot.recover"] = true, "false", "false"
+	first.start()
+	handOver(first, second)
+	resume(f, first, second)
+	handOver(second, first)
+	resume(f, first)
+	must(t, f.judge().ExactlyOnce())
+}
+
+func TestScriptsOfASplitRejectMistakes(t *testing.T) {
+	const stateSQL = `SELECT concat(ARRAY(SELECT (name, outbox) FROM outbox_relay ORDER BY 1), ARRAY(SELECT slot_name FROM pg_replication_slots),
+		ARRAY(SELECT oid FROM pg_publication_rel ORDER BY 1), obj_description('billing.outbox'::regclass, 'pg_class'))`
+	const noProgress = "has no progress for"
+	inEveryProfile(t, func(t *testing.T, f *fleet) {
+		first, _ := beforeSplit(f)
+		withoutRecovery := first.another("third", first.db, "other.outbox")
+		withoutRecovery.options["mode"], withoutRecovery.options["slot.recover"] = "replication", "false"
+		withoutRecovery.setUp()
+		before := first.db.query(stateSQL)
+		rejects := func(reason string, edits ...string) {
+			t.Helper()
+			output, err := first.terminal().try(handOverTable.text(t, edits...))
+			if err == nil {
+				t.Fatalf("the script accepts %q", edits)
+			}
+			requireWords(t, output, reason)
+		}
+
+		rejects("a relay is still running")
+		first.stop()
+		rejects("no relay in this database", "old=outbox_relay", "old=typo")
+		rejects(noProgress, "new=second", "new="+withoutRecovery.name())
+		if f.deletes {
+			rejects(noProgress)
+		}
+		if !f.polls {
+			rejects(`publication "typo" does not exist`, "publication=outbox_relay", "publication=typo", "drained=false", "drained=true")
+		}
+		first.terminal().follow(retireSecond, secondName, defaultName) // this relay still has tables
+		if after := first.db.query(stateSQL); after != before {
+			t.Fatalf("%s became %s", before, after)
+		}
+		first.start()
+		must(t, f.judge().ExactlyOnce())
+	})
+}
