@@ -27,6 +27,8 @@ var procedures = map[string]func(*testing.T, *section){
 	"OutboxRelaySlotCreated":    testSlotCreated,
 	withoutRecovery:             testGrantSelect,
 	deletingWriters:             testLostSlotOfDeletingWriters,
+	keepingRows:                 testStartKeepingRows,
+	futureEvents:                testOnlyFutureEvents,
 	draining:                    testDrain,
 	missingEvents:               testSlotReplaced,
 	"OutboxRelaySlotInDanger":   testRaiseWALLimit,

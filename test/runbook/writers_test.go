@@ -1,12 +1,14 @@
 package runbook_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 const (
@@ -60,8 +62,11 @@ func testLostSlotOfDeletingWriters(t *testing.T, _ *section) {
 			o.relay.MustEnd(t, exitOperator)
 
 			o.StopWriting()
-			o.Exec(`SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE wal_status = 'lost'`)
-			o.relay = o.Relay("-slot.create").Streaming(t)
+			options := printed.Options(t, o.relay.LastError(t))
+			page, err := os.ReadFile("../../docs/recovery.md")
+			o.must(err)
+			requireWords(t, o.find(string(page), `(?s)# `+deletingWriters+`\n.*?\n#`), "once with `"+strings.Join(options, " ")+"`")
+			o.relay = o.Relay(options...).Streaming(t)
 			o.StartWriting()
 			o.WriteAgain(since)
 			o.RequireArrived()
