@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/embedded"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -82,8 +83,7 @@ func TestAdviceForAnUnsendableEventCanBePastedIntoOptions(t *testing.T) {
 		t.Error("the advice was not logged")
 	}
 
-	_, advice, _ := strings.Cut(err.Error(), "restart once with:\n\t")
-	entries, _, _ := strings.Cut(advice, "\n")
+	entries := printed.Choice(t, err.Error(), "To skip this event")
 	var skip map[string]string // for strings, JSON has the syntax of a Go map
 	if err := json.Unmarshal([]byte("{"+entries+"}"), &skip); err != nil || len(skip) != 2 {
 		t.Fatalf("%q is not two entries of Config.Options: %v", entries, err)

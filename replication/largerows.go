@@ -1,6 +1,8 @@
 package replication
 
-import "fmt"
+import (
+	"fmt"
+)
 
 // maxMessage bounds what is read into memory as a whole: a row as PostgreSQL writes it,
 // where a bytea takes two bytes for one.
@@ -16,6 +18,6 @@ func (s *Stream) checkRowSize(msg []byte) error {
 }
 
 func (s *Stream) refuseLong(size int) error {
-	return human("row_too_large", s.lastResort(fmt.Errorf("read from slot %q: a row of transaction %s is %d MB, above the limit of %d MB",
+	return human("row_too_large", s.skipTransaction(fmt.Errorf("read from slot %q: a row of transaction %s is %d MB, above the limit of %d MB",
 		s.slot, s.dec.begin.CommitLSN, size>>20, maxMessage>>20)))
 }

@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -41,12 +40,4 @@ func onInactiveSlot(ctx context.Context, cfg *Config, change func(context.Contex
 			}
 		}
 	})
-}
-
-// dropAndResend returns the advice to give up a slot that cannot be decoded, and to send the events from the table.
-func dropAndResend(slot string) string {
-	return fmt.Sprintf("%s. To accept that, stop any writers that delete their rows (%s says when to start them again), "+
-		"stop all relays and drop the slot:\n\tSELECT pg_drop_replication_slot(%s);\n"+
-		"Unless slot recovery is on, then resend the table's rows by starting once with:\n\t%s",
-		slotguard.DropWarning, repair.DeletingWritersGuide, Literal(slot), repair.With("snapshot.mode", "when_needed"))
 }

@@ -14,9 +14,13 @@ import (
 )
 
 func (s Store) ReusedPositions(t *cursor.Table, row *Row, reason string) error {
-	return repair.SQL(fmt.Errorf("polling is halted because positions are being reused: %s. "+
-		"The repair raises the sequence and sends every row from the first reused position, including duplicates", reason),
-		s.Repair(t, row))
+	procedure := repair.Procedure{
+		Cause:   fmt.Errorf("polling is halted because positions are being reused: %s", reason),
+		Details: []string{"The events wait in the table, and the application can keep writing"},
+		Steps:   []repair.Step{repair.Run(resendReused, s.Repair(t, row)), repair.Do("Start the relay if it is not running")},
+		Link:    "docs/polling.md#sequence-resets",
+	}
+	return procedure.Problem()
 }
 
 // CheckHalted returns an error with the repair of each halted table. With predict, that includes the

@@ -11,7 +11,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Obstacle is evidence that polling from a checkpoint might miss events. The zero value is none.
@@ -93,72 +92,18 @@ func AnchorDeleted(t *cursor.Table) string {
 		"a job other than outbox-pruner may also delete undelivered rows", t.Name)
 }
 
-// Unrecoverable is the error that exits with code 3, with the statement after which the next start continues.
-func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) error {
-	label := cause
-	if cause == SlotRecreated || cause == RowsNotStreamed {
-		label = SlotLost
-	}
-	problem := func(advice string) error {
-		return replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events: %s. %s",
-			s.Relay, causeText[cause], found.Reason, advice)
-	}
-	readable := row.State.Unchecked == nil && (cause == SlotRecreated || cause == RowsNotStreamed)
-	if found.Repair != "" {
-		const raise = "raise the sequence and let the next start send every row from the first reused position, with duplicates and possibly out of order"
-		if readable {
-			return repair.SQL(problem("If any writer deletes its rows, the statement below can discard the events that only the slot has, so keep "+
-				repair.Setting("slot.recover", "false")+" in the options instead. Once the relay streams, run -verify true, and have the application "+
-				"write again the undelivered events whose rows were deleted (see "+repair.DeletingWritersGuide+"). Otherwise "+raise), found.Repair)
-		}
-		return &repair.Problem{Err: problem(stopAdvice + "Then " + raise), SQL: []string{found.Repair}, Then: rewriteAdvice}
-	}
-	if readable {
-		return s.keepSlot(cause, problem)
-	}
-	accept := s.acceptAllSQL()
-	if row.State.Unchecked != nil {
-		accept = s.acceptUncheckedSQL(row)
-	}
-	return &repair.Problem{Err: problem(stopAdvice + "To let the next start send what the outbox still has"), SQL: []string{accept}, Then: rewriteAdvice}
-}
-
-// These two enclose a remedy that leads through polling. An event that is written again before the slot has every new one is lost again.
-const (
-	stopAdvice    = "Each new event of a writer that deletes its rows is lost until the relay streams again, so stop such writers first. "
-	rewriteAdvice = `start the relay, and wait until it logs "mode changed". Only then start the writers, ` +
-		"and have the application write again the undelivered events whose rows were deleted (see " + repair.DeletingWritersGuide + ")"
-)
-
-// keepSlot is the remedy for a readable slot, which has the only copy of some events. It never leads through polling, after
-// which the stream's filter would discard those.
-func (s Store) keepSlot(cause RecoveryCause, problem func(advice string) error) error {
-	const keepOption = "Remove slot.recover=false only " + repair.IfRowsAreKept + ". "
-	const rewrite = "Once the relay streams, have the application write again the undelivered events whose rows were deleted, if the slot lacked any " +
-		"(see " + repair.DeletingWritersGuide + ")"
-	off := repair.With("slot.recover", "false")
-	remedy := &repair.Problem{SQL: []string{s.ForgetLimitSQL()}}
-	if cause == SlotRecreated { // the slot's events are newer than those that it has skipped, so they must come last
-		remedy.Err = problem("The slot keeps its own events and all new ones. A snapshot sends the table's rows before them; " +
-			"omit it if Debezium has read the slot, and so has sent those rows. Stop the pruner, and to accept the slot")
-		remedy.Start = off.With("snapshot.mode", "always").String()
-		remedy.Then = "remove snapshot.mode, and restart the pruner. " + keepOption + rewrite
-		return remedy
-	}
-	remedy.Err = problem("The slot keeps every event that is written while its table is published, so first publish any table that is not. " +
-		"If the publication itself was dropped, the slot may be undecodable, so also stop writers that delete their rows until the relay has caught up. " +
-		"Stop the pruner, and to accept the slot")
-	remedy.Start = off.String()
-	remedy.Then = "let the relay catch up. If the table has rows, run -verify true with the same options, " +
-		"which prints the command that resends those that the slot lacked; a key whose newest row was deleted may then end on an older event. Restart the pruner afterwards. " + keepOption + rewrite
-	return remedy
-}
-
 // DoubtError explains a Row.Doubt.
 func (s Store) DoubtError(doubt string) error {
 	if deleting := s.storedDeleting(doubt); deleting != nil {
 		return deleting.Explain("so slot recovery cannot send them")
 	}
-	return repair.SQL(fmt.Errorf("%s. The relay has stored this warning in the column doubt; "+
-		"to remove it once you have corrected the writer or the publication", doubt), s.clearDoubtSQL())
+	procedure := repair.Procedure{
+		Cause: errors.New(doubt),
+		Steps: []repair.Step{
+			repair.Do("Correct the writer or the publication"),
+			repair.Run("The relay has stored this warning in the column doubt. To remove it", s.clearDoubtSQL()),
+		},
+		Link: incompleteRecoveryGuide,
+	}
+	return procedure.Problem()
 }

@@ -2,7 +2,6 @@ package progress
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,8 +13,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// Progress is stored under slot.name, so a renamed relay looks exactly like a second relay of the same outbox. Only the
-// operator knows which it is. A renamed relay that starts as a new one skips the events that were waiting.
+// Progress is stored under slot.name, so a renamed relay, or that of a copied database, looks exactly like a second relay of the
+// same outbox. Only the operator knows which it is. A renamed relay that starts as a new one skips the events that were waiting.
 
 // Peers describes the relays that were set up for the same outboxes. The zero value knows of none.
 type Peers struct {
@@ -94,37 +93,49 @@ func (p Peers) stopped() []peer {
 }
 
 // Explain adds the remedy for a rename to a problem of a relay that HasOthers. secondRelay says, in the imperative, what to
-// do if there was no rename. It never prints a statement that would take the progress of a running relay.
-func (p Peers) Explain(problem, secondRelay string) error {
+// do if there was no rename, and introduces any commands. It never prints a statement that would take the progress of a running relay.
+func (p Peers) Explain(problem, secondRelay string, commands ...string) error {
 	stopped := p.stopped()
 	if len(stopped) != 1 {
 		var names []string
 		for _, other := range p.others {
 			names = append(names, other.Name)
 		}
-		return fmt.Errorf("%s, and the same outbox is relayed by %s. If you renamed a relay, follow %s, or its waiting events are skipped. "+
-			"For a second relay, %s", problem, strings.Join(names, " and "), dbstate.RenameRecipe, secondRelay)
-	}
-	former := stopped[0]
-	problem += fmt.Sprintf(", but the stopped relay %s was set up for the same outbox. Only if you renamed that relay, ", former.Name)
-	caution := " (see " + dbstate.RenameRecipe + "). A second relay must not do this. If this is one, " + secondRelay
-	if former.HasSlot && !former.Resumable {
-		return &repair.Problem{
-			Err:   fmt.Errorf("%srestore its options, because its slot holds the waiting events", problem),
-			Start: repair.With("slot.name", former.Name).String(),
-			Then:  "keep that name, or rename the slot too" + caution,
+		return &repair.Procedure{
+			Cause: fmt.Errorf("%s, and the same outbox is relayed by %s", problem, strings.Join(names, " and ")),
+			Alternatives: []repair.Step{
+				repair.Do("If you renamed a relay, or copied its database, follow the link, or its waiting events are skipped"),
+				repair.Do("For a second relay, "+secondRelay, commands...),
+			},
+			Link: dbstate.RenameRecipe,
 		}
 	}
-	problem += "keep its checkpoint, or the waiting events are skipped"
-	then := "start the relay"
-	if former.HasSlot {
-		problem += ". Only its slot has deleted rows and logical messages, so if any may be waiting, follow " + dbstate.RenameRecipe + " instead"
-		then += ", and once it has caught up, drop slot " + former.Name + ", which retains WAL"
+	procedure := repair.Procedure{
+		Cause:        fmt.Errorf("%s, but the stopped relay %s was set up for the same outbox", problem, stopped[0].Name),
+		Details:      []string{"Only if you renamed that relay, or copied its database, follow these steps. Without them, the waiting events are skipped"},
+		Steps:        p.renameSteps(stopped[0]),
+		Alternatives: []repair.Step{repair.Do("A second relay of the same database must not follow these steps. Instead, "+secondRelay, commands...)},
+		Link:         dbstate.RenameRecipe,
 	}
-	return &repair.Problem{
-		Err:  errors.New(problem),
-		SQL:  p.renameSQL(former),
-		Then: then + caution,
+	return procedure.Problem()
+}
+
+func (p Peers) renameSteps(former peer) []repair.Step {
+	keepCheckpoint := repair.Run("To keep its checkpoint", p.renameSQL(former)...)
+	switch {
+	case !former.HasSlot:
+		return []repair.Step{keepCheckpoint, repair.Do("Start the relay")}
+	case !former.Resumable:
+		return []repair.Step{
+			repair.StartOnce("Restore its options, because its slot holds the waiting events. To read that slot", repair.With("slot.name", former.Name)),
+			repair.Do("Keep that name, or rename the slot too, as the link describes"),
+		}
+	}
+	return []repair.Step{
+		repair.Do("Only its slot has deleted rows and logical messages, so if any may be waiting, follow the link instead"),
+		keepCheckpoint,
+		repair.Do("Start the relay"),
+		repair.Do("Once it has caught up, drop slot " + former.Name + ", which retains WAL"),
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func addTable(t *testing.T, db *pgtest.DB, name string) {
@@ -244,8 +245,7 @@ func TestWarnsAboutRowsThatCannotBePolled(t *testing.T) {
 	if err := json.Unmarshal([]byte(log.await(t, "position below 1")), &warning); err != nil || warning.Rows != 1 {
 		t.Fatalf("%+v, %v", warning, err)
 	}
-	_, advice, _ := strings.Cut(warning.Error, "UPDATE ")
-	db.Exec(t, "UPDATE "+advice)
+	db.Exec(t, printed.SQL(t, warning.Error))
 	rows(r).want(t, "zero")
 }
 

@@ -10,7 +10,6 @@
 package start
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
@@ -108,19 +107,16 @@ func (j *judge) note(about string, blocks bool, err error) {
 // spare is how many more slots or walsenders a remedy asks for than are needed.
 const spare = 4
 
-// raiseLimitAdvice follows a higher max_wal_senders or max_replication_slots.
-const raiseLimitAdvice = "restart the server, which disconnects all of its clients; give its standbys the same value first"
-
 func (j *judge) moreSenders() error {
 	if replication.Reason(j.Refused) != repair.ReasonTooManyConnections {
 		return j.Refused
 	}
-	return &replication.Remedy{Err: j.Refused, Then: raiseLimitAdvice, SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_wal_senders = %d", j.Senders.Most+1+spare)}}
+	return raiseLimit(j.Refused, "max_wal_senders", j.Senders.Most+1+spare)
 }
 
 // slot judges the slot, or whether a missing one may be made.
 func (j *judge) slot() {
-	name, s := j.cfg.Slot, j.Slot
+	s := j.Slot
 	j.marker()
 	switch {
 	case s == nil:
@@ -131,20 +127,31 @@ func (j *judge) slot() {
 		j.note("slot", true, j.mayMakeSlot())
 	case s.ConfirmedFlushLSN == 0 && s.Active: // it is being made
 	case s.ConfirmedFlushLSN == 0:
-		j.note("slot", true, replication.Human.Problem("slot_position", "replication slot %q has no confirmed position", name))
+		j.note("slot", true, j.slotWithoutPosition())
 	default:
 		j.note("slot", true, j.unusable())
 		j.note("slot", false, j.foreignReader())
 	}
 	// This comes second, because the remedy for an unusable slot also repeats the snapshot.
 	if j.unfinishedSnapshot() && !j.cfg.Snapshot.wanted() { // its rows would never be relayed
-		j.note("slot", true, &replication.Remedy{Start: repair.With("snapshot.mode", "initial").String(), Err: replication.Configuration.Problem("snapshot_unfinished",
-			"the snapshot for replication slot %q was not finished. It must be repeated, which sends its rows again "+
-				"(see docs/design/setup.md#an-unfinished-snapshot)", name)})
+		j.note("slot", true, j.repeatSnapshot())
 	}
 	if j.snapshotDue() {
 		j.note("snapshot", true, j.readable())
 	}
+}
+
+func (j *judge) repeatSnapshot() error {
+	procedure := repair.Procedure{
+		Cause: replication.Configuration.Problem("snapshot_unfinished",
+			"the snapshot for replication slot %q was not finished, so its remaining rows may be missing in Kafka", j.cfg.Slot),
+		Steps: []repair.Step{
+			repair.StartOnce("To repeat the snapshot, which sends its rows again", repair.With("snapshot.mode", "initial")),
+			repair.Do(repair.AwaitStreaming + ", and remove the added option"),
+		},
+		Link: "docs/design/setup.md#an-unfinished-snapshot",
+	}
+	return procedure.Problem()
 }
 
 // fitsSlot refuses a slot that is not this relay's.
@@ -169,11 +176,11 @@ func (j *judge) unusable() error {
 func (j *judge) unreadable() error {
 	name, s := j.cfg.Slot, j.Slot
 	if reason, lost := s.Lost(); lost {
-		return j.sendAgain(repair.ReasonSlotLost, "replication slot %q is lost (%s): PostgreSQL invalidated it, so events may be missing in Kafka. %s",
-			name, reason, preventInvalidation(reason))
+		return j.lostSlot(repair.ReasonSlotLost, "replication slot %q is lost (%s): PostgreSQL invalidated it because of %s, so events may be missing in Kafka",
+			name, reason, invalidationCause(reason))
 	}
 	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); (*dbstate.Slot)(s).Ahead(j.End) {
-		return j.sendAgain(repair.ReasonSlotAhead, "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
+		return j.lostSlot(repair.ReasonSlotAhead, "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}
 	return nil
@@ -209,9 +216,8 @@ func (j *judge) mayMakeSlot() error {
 	if j.Slots.Used+need <= j.Slots.Most {
 		return nil
 	}
-	return &replication.Remedy{Err: replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed. "+
-		"Drop a slot only if its owner confirms that it is unused; otherwise raise the limit", j.Slots.Used, j.Slots.Most, need),
-		SQL: []string{fmt.Sprintf("ALTER SYSTEM SET max_replication_slots = %d", j.Slots.Used+need+spare)}, Then: raiseLimitAdvice}
+	full := replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need)
+	return raiseLimit(full, "max_replication_slots", j.Slots.Used+need+spare, "Drop a slot only if its owner confirms that it is unused; otherwise raise the limit")
 }
 
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.

@@ -351,7 +351,7 @@ func TestWaysOut(t *testing.T) {
 		want string
 	}{
 		"lost":          {lost, "start once with:\n\t-snapshot.mode when_needed"},
-		"idle":          {func(w *world) { w.Facts.Slot.InvalidationReason = "idle_timeout" }, "Raise idle_replication_slot_timeout"},
+		"idle":          {func(w *world) { w.Facts.Slot.InvalidationReason = "idle_timeout" }, "because of idle_replication_slot_timeout"},
 		"ahead":         {ahead, "start once with:\n\t-snapshot.mode when_needed"},
 		"missing":       {noSlot, "start once with:\n\t-snapshot.mode when_needed"},
 		"unfinished":    {marker, "start once with:\n\t-snapshot.mode initial"},

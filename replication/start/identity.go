@@ -13,9 +13,16 @@ func (j *judge) advisePublishing(t *Table, err error, publish string, step repai
 		err = fmt.Errorf("publication %q excludes %s with EXCEPT; rows inserted while it is excluded never reach the slot", j.cfg.Publication, t)
 		publish, step = j.except.includeOutboxesSQL(j.cfg.Publication), repair.NotBySetup
 	}
-	if t.Identity || !j.Publication.needsIdentity {
-		return configuredOrSetup(step, repair.ReasonPublicationShape, repair.ForEveryReader(err), publish)
+	fixes := []repair.Step{repair.AlterPublication(publish)}
+	if !t.Identity && j.Publication.needsIdentity {
+		step = repair.NotBySetup
+		fixes = []repair.Step{
+			repair.Do("The table has no usable replica identity, so the next step publishes only inserts. " +
+				"To avoid that, give it a primary key, and omit the first statement"),
+			repair.AlterPublication(repair.PublishOnlyInserts(j.cfg.Publication), publish),
+		}
 	}
-	err = fmt.Errorf("%w. The table has no usable replica identity, so give it a primary key, or else the publication must publish only inserts", err)
-	return configured(repair.ReasonPublicationShape, repair.ForEveryReader(err), repair.PublishOnlyInserts(j.cfg.Publication), publish)
+	procedure := missedRows(err, repair.OwnPublicationPage, fixes...)
+	procedure.Setup = step
+	return misconfigured(repair.ReasonPublicationShape, procedure)
 }

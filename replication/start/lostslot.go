@@ -2,7 +2,6 @@ package start
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,79 +12,109 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-// preventInvalidation explains a slot's invalidation_reason.
-func preventInvalidation(reason string) string {
+const lostSlotGuide = "docs/recovery.md#without-recovery"
+
+// invalidationCause explains a slot's invalidation_reason. The manual says how to prevent each.
+func invalidationCause(reason string) string {
 	switch reason {
 	case "idle_timeout":
-		return "Raise idle_replication_slot_timeout, or set it to 0, to prevent this; it applies to every slot of the server"
+		return "idle_replication_slot_timeout"
 	case "rows_removed", "conflicting with recovery":
-		return "Set hot_standby_feedback and primary_slot_name on the standby to prevent this; its queries then hold back vacuum on the primary"
+		return "a conflict with the standby's recovery"
 	case "wal_level_insufficient":
-		return "Keep wal_level = logical on the primary to prevent this"
+		return "the primary's wal_level"
 	}
-	return "Raise max_slot_wal_keep_size to prevent this; it applies to every slot of the server"
+	return "max_slot_wal_keep_size"
 }
 
-// sendAgain reports an unusable slot with the steps of a manual recovery. Deleted events come
-// last: written before the new slot exists, they could be lost again.
-//
-// The time bound is offered and never filled in, because a wrong one would skip events.
-func (j *judge) sendAgain(reason, format string, args ...any) *repair.Problem {
-	text := fmt.Sprintf(format, args...)
+// lostSlot reports a slot that gets no new events, or will never send them.
+func (j *judge) lostSlot(reason, format string, args ...any) error {
+	risk := repair.LosingEvents
+	if j.cfg.Tables.None {
+		risk = "Until the relay streams again, each new message is lost"
+	}
+	return j.sendAgain(replication.Human.Problem(reason, format, args...), risk).Problem()
+}
+
+// sendAgain returns the steps of a manual recovery. It resends the whole table and leaves a time bound to the manual,
+// because a wrong one would skip events.
+func (j *judge) sendAgain(cause error, details ...string) *repair.Procedure {
 	if micros := j.memory.Position.Last.Time; micros != 0 {
 		postgresEpoch := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
-		text += ". The last confirmed transaction committed at " + postgresEpoch.Add(time.Duration(micros)*time.Microsecond).Format(time.RFC3339)
+		committed := postgresEpoch.Add(time.Duration(micros) * time.Microsecond)
+		details = append(details, "The last confirmed transaction committed at "+committed.Format(time.RFC3339))
 	}
 	if j.cfg.Tables.None {
-		return j.emitAgain(reason, text)
+		return &repair.Procedure{Cause: cause, Details: details, Steps: j.emitAgain(), Link: repair.DeletingWritersGuide}
 	}
-	text += ". A snapshot resends the rows of the outbox table"
+	stop, writeAgain := repair.StopWriters, repair.WriteAgain
+	if j.cfg.Messages.Enabled() {
+		stop, writeAgain = repair.StopWALWriters, repair.WriteAllAgain
+	}
+	steps := slices.Concat([]repair.Step{repair.Do(stop + repair.AndStopPruner)}, j.allowSnapshot(), []repair.Step{
+		j.startSnapshot(),
+		repair.Do(repair.AwaitStreaming),
+		repair.Do(repair.StartWriters + ". " + writeAgain),
+		repair.Do("Remove the added options, and restart the pruner"),
+	})
+	return &repair.Procedure{Cause: cause, Details: details, Steps: steps, Link: lostSlotGuide}
+}
 
+// allowSnapshot returns the steps that let the role read every row, if it cannot yet.
+func (j *judge) allowSnapshot() []repair.Step {
+	denied, found := errors.AsType[*repair.Problem](j.readable())
+	if !found {
+		return nil
+	}
+	cause := denied.Err.Error()
+	return []repair.Step{repair.Run(strings.ToUpper(cause[:1])+cause[1:]+". To grant access", denied.SQL...)}
+}
+
+func (j *judge) startSnapshot() repair.Step {
 	var options repair.Options
 	if j.cfg.Recover { // it has no checkpoint yet, and conflicts with when_needed
 		options = options.With("slot.recover", "false")
 	}
 	options = options.With("snapshot.mode", "when_needed")
-	created := j.creationColumn()
-	switch {
+	effect := "A snapshot resends the rows of the whole table"
+	switch created := j.creationColumn(); {
 	case j.cfg.Selection.OrderBy != "" || j.numbered:
 	case created != "":
 		options = options.With("snapshot.order.by", created)
 	default:
-		text += ", out of order unless you add " + repair.Option("snapshot.order.by")
+		effect += ", out of order unless you add " + repair.Option("snapshot.order.by")
 	}
-	if created != "" {
-		text += fmt.Sprintf(`. To limit duplicates, add %[2]s "%[1]s >= 'TIME' OR %[1]s IS NULL", `+
-			"where TIME precedes the last delivered event by more than your longest transaction", created, repair.Option("snapshot.where"))
-	}
-	var grants []string
-	if denied, found := errors.AsType[*repair.Problem](j.readable()); found {
-		text, grants = text+". However, "+denied.Err.Error(), denied.SQL
-	}
-	writers, events := "writers that delete their rows", "events whose rows were deleted"
-	if j.cfg.Messages.Enabled() {
-		writers, events = writers+" or emit logical messages", "messages, and "+events
-	}
-	return &replication.Remedy{
-		Err:   replication.Human.Problem(reason, "%s. To recover, stop the pruner and any %s", text, writers),
-		SQL:   grants,
-		Start: options.String(),
-		Then: `wait until the relay logs "streaming" with a confirmed_lsn. Only then start the writers, and have the application write again the undelivered ` + events +
-			". Remove these options, and restart the pruner (see docs/recovery.md#without-recovery)",
-	}
+	return repair.StartOnce(effect+". To take one and stream again", options)
 }
 
-// emitAgain is sendAgain for a relay without a table.
-func (j *judge) emitAgain(reason, text string) *repair.Problem {
+// emitAgain returns the steps for a relay without a table.
+func (j *judge) emitAgain() []repair.Step {
 	options := repair.With("slot.create", "true")
 	if j.Slot != nil { // only this mode replaces or accepts a slot
 		options = repair.With("snapshot.mode", "when_needed")
 	}
-	return &replication.Remedy{
-		Err:   replication.Human.Problem(reason, "%s. Logical messages exist only in the WAL, so the relay cannot resend them. Stop the writers", text),
-		Start: options.String(),
-		Then: `wait until the relay logs "streaming" with a confirmed_lsn. Only then start the writers, and have the application emit the undelivered messages again. ` +
-			"Remove this option afterwards (see " + repair.DeletingWritersGuide + ")",
+	return []repair.Step{
+		repair.Do("Stop the writers"),
+		repair.StartOnce("To get a usable slot", options),
+		repair.Do(repair.AwaitStreaming),
+		repair.Do(repair.StartWriters + ". Have the application emit the undelivered messages again, because the relay cannot resend them"),
+		repair.Do("Remove the added option"),
+	}
+}
+
+// slotWithoutPosition reports a slot whose creation was not completed. No snapshot mode replaces such a slot.
+func (j *judge) slotWithoutPosition() error {
+	return &repair.Procedure{
+		Cause: replication.Human.Problem("slot_position", "replication slot %q has no confirmed position, so it cannot be read", j.cfg.Slot),
+		Steps: []repair.Step{
+			repair.Do(repair.StopWALWriters),
+			repair.Run("To drop the slot if it still has no position", "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = "+
+				replication.Literal(j.cfg.Slot)+" AND database = current_database() AND confirmed_flush_lsn IS NULL"),
+			repair.Do("Start the relay. If it exits, follow its new message"),
+			repair.Do(repair.AwaitStreaming),
+			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),
+		},
+		Link: lostSlotGuide,
 	}
 }
 

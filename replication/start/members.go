@@ -71,13 +71,8 @@ func (t *Table) unloggedMembers() error {
 		problems = append(problems, fmt.Sprintf("%s %s.%s of the outbox %s is %s, so PostgreSQL does not replicate its rows", member, m.Schema, m.Name, t, kind))
 		sql = append(sql, repair.WithLockTimeout(remedy))
 	}
-	return configured(repair.ReasonTableKind, errors.New(strings.Join(problems, ", and ")), sql...)
+	return unloggedRows(errors.New(strings.Join(problems, ", and ")), sql...)
 }
-
-// unsentRowsAdvice follows the report of an unpublished table.
-const unsentRowsAdvice = "Rows inserted before it is added are sent only if slot recovery covers the table; " +
-	"otherwise, once it is added, -verify true prints the -resend command for them. " +
-	"Neither finds a deleted row, so stop writers that delete their rows until it is added, and only then have them write those events again"
 
 // unfitChildren tells why the rows of an outbox's inheritance children are not streamed. A
 // publication includes only the children that existed when their parent was added.
@@ -101,8 +96,8 @@ func (j *judge) unfitChildren(t *Table) error {
 	if len(unpublished) > maxNamed {
 		names += fmt.Sprintf(" and %d more", len(unpublished)-maxNamed)
 	}
-	err := fmt.Errorf("publication %q does not include %s, whose rows belong to the outbox %s by inheritance; publish each new child in the transaction that creates it. %s",
-		j.cfg.Publication, names, t, unsentRowsAdvice)
+	err := fmt.Errorf("publication %q does not include %s, whose rows belong to the outbox %s by inheritance, so those new rows miss the slot",
+		j.cfg.Publication, names, t)
 	return j.advisePublishing(t, err, j.addMembersSQL(t), repair.NotBySetup)
 }
 

@@ -33,25 +33,34 @@ func (j *judge) missingSlot() error {
 	missing := fmt.Sprintf("replication slot %q does not exist", j.cfg.Slot)
 	switch {
 	case j.memory.HadSlot || j.peers.HasRun() || j.record.Limit != 0 || j.commentIs(j.cfg, ""):
-		return j.sendAgain(reason, "%s: it was dropped, or lost in a failover or restore, and events may be missing in Kafka", missing)
+		return j.lostSlot(reason, "%s: it was dropped, or lost in a failover or restore, and events may be missing in Kafka", missing)
 	case j.peers.HasOthers() && !j.peers.IsSetUp():
 		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, progress.OwnPublicationAdvice()))
 	case j.peers.MayBeRenamed():
-		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, j.firstStartAdvice()))
+		instruction, command := j.firstStartAdvice()
+		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, instruction, command))
 	}
+	procedure := j.sendAgain(
+		replication.Human.Problem(reason, "%s. If it was dropped, or lost in a failover or restore, events may be missing in Kafka", missing),
+		"If the events were read through another slot, name that one in "+repair.Option("slot.name")+" instead of these steps")
 	if j.cfg.Tables.None {
-		return j.sendAgain(reason, "%s. If this is the first start, add %s once. If the messages were read through another slot, name that one in %s. "+
-			"Otherwise events may be missing in Kafka", missing, repair.Setting("slot.create", "true"), repair.Option("slot.name"))
+		procedure.Details = append(procedure.Details, "If this is the first start, the same steps apply")
+		return procedure.Problem()
 	}
-	remedy := j.sendAgain(reason, "%s. If the outbox was read through another slot, name that one in %s. "+
-		"If the slot was dropped, or lost in a failover or restore, events may be missing in Kafka", missing, repair.Option("slot.name"))
-	remedy.Then += ". If this is the first start, nothing needs recovering: " + j.firstStartAdvice()
-	return remedy
+	instruction, command := j.firstStartAdvice()
+	procedure.Details = append(procedure.Details, `If this is the first start, skip to "First start"`)
+	procedure.Alternatives = []repair.Step{repair.Do("First start: instead of these steps, "+instruction, command)}
+	return procedure.Problem()
 }
 
-func (j *judge) firstStartAdvice() string {
+// firstStartAdvice says how a relay that has never run gets its slot, and what becomes of the earlier events.
+func (j *judge) firstStartAdvice() (instruction, command string) {
 	if sql := j.peers.FirstStartSQL(); sql != "" && !j.cfg.Messages.Enabled() {
-		return "begin with the events since the setup by running " + sql + ";"
+		return "begin with the events since the setup by running this before the next start", sql + ";"
 	}
-	return "add " + repair.Setting("slot.create", "true") + " once, which skips the events written so far"
+	effect := "skips the events written so far"
+	if j.cfg.Snapshot.wanted() && !j.cfg.Tables.None {
+		effect = "also sends the table's existing rows, because of " + repair.Setting("snapshot.mode", string(j.cfg.Snapshot))
+	}
+	return "add this option once, which " + effect, repair.With("slot.create", "true").String()
 }

@@ -1,6 +1,7 @@
 package start
 
 import (
+	"fmt"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -21,20 +22,26 @@ func (j *judge) marker() {
 	if !j.Marker.created() || j.unreadableSlot(j.Marker) || j.ownsMarker() {
 		return
 	}
-	const problem = "replication slot %q has the name that the relay reserves to mark an unfinished snapshot, and the relay drops such a slot after a snapshot. " +
-		"If it belongs to another program, give the relay another %s (see " + dbstate.RenameRecipe + ")"
+	const problem = "replication slot %q has the name that the relay reserves to mark an unfinished snapshot, and the relay drops such a slot after a snapshot"
+	rename := "If it belongs to another program, give the relay another " + repair.Option("slot.name")
 	name := MarkerName(j.cfg.Slot)
 	if !j.Slot.created() || j.unreadableSlot(j.Slot) || (!j.Marker.Active && !j.canRecordSnapshot()) {
-		j.caution("slot", problem, name, repair.Option("slot.name"))
+		j.caution("slot", problem+". %s (see %s)", name, rename, dbstate.RenameRecipe)
 		return
 	}
 	ahead := name
 	if j.Slot.ConfirmedFlushLSN > j.Marker.ConfirmedFlushLSN {
 		ahead = j.cfg.Slot
 	}
-	j.note("slot", true, replication.Configuration.Problem("snapshot_unfinished",
-		problem+". Only if a snapshot of this relay was interrupted, drop slot %q, whose events the other one has too, and start once with %s",
-		name, repair.Option("slot.name"), ahead, repair.Setting("snapshot.mode", "always")))
+	j.note("slot", true, &repair.Procedure{
+		Cause:   replication.Configuration.Problem("snapshot_unfinished", problem, name),
+		Details: []string{rename + ", as the link describes", "Only if a snapshot of this relay was interrupted, follow these steps"},
+		Steps: []repair.Step{
+			repair.Run(fmt.Sprintf("To drop slot %q, whose events the other one has too", ahead), "SELECT pg_drop_replication_slot("+replication.Literal(ahead)+")"),
+			repair.StartOnce("To repeat the snapshot", repair.With("snapshot.mode", "always")),
+		},
+		Link: dbstate.RenameRecipe,
+	})
 }
 
 // ownsMarker reports that something ties the marker to a snapshot of this relay.

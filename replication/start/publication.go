@@ -67,7 +67,12 @@ func (j *judge) mayPublish() error {
 		if j.cfg.sharded() { // which -setup does not support
 			step = repair.NotBySetup
 		}
-		return configuredOrSetup(step, reason, errors.New(missing+why), create)
+		if j.Slot == nil {
+			return configuredOrSetup(step, reason, errors.New(missing+why), create)
+		}
+		procedure := slotWithoutPublication(errors.New(missing+why), create)
+		procedure.Setup = step
+		return misconfigured(reason, procedure)
 	}
 	switch {
 	case j.cfg.Autocreate == Disabled:
@@ -130,8 +135,7 @@ func commentSQL(publication, text string) string {
 
 // NoInserts refuses a publication that publishes no new row.
 func NoInserts(publication string) error {
-	return configured(repair.ReasonPublicationShape,
-		repair.ForEveryReader(fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication)),
+	return unpublishedRows(fmt.Errorf("publication %q does not publish inserts, so rows inserted meanwhile are not sent", publication),
 		repair.PublishOnlyInserts(publication))
 }
 

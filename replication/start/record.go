@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A slot manager such as Patroni recreates slots, and drops those that it does not know. So the
@@ -45,16 +46,17 @@ func (j *judge) keepsMovedSlot() bool {
 }
 
 func (j *judge) replacedSlot() error {
-	remedy := j.sendAgain(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
-		"another program recreated, advanced or read the slot. If that was Debezium, it has sent those events: skip the recovery, "+
-		"and run only the last statement below. Otherwise events may be missing in Kafka; those that still wait in the slot are kept, as far as it can decode them",
+	cause := replication.Human.Problem(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
+		"another program recreated, advanced or read the slot, so events may be missing in Kafka",
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
-	remedy.Then += ". Only if nothing is missing, as after going back to Debezium, pg_upgrade or a rollback to an older release, accept the slot with " +
-		j.cfg.store().ForgetLimitSQL() + ";"
+	procedure := j.sendAgain(cause, `If that was Debezium, pg_upgrade or an older release of the relay, skip to "Nothing missing"`)
 	if err := j.record.FailoverUnknown; err != nil {
-		remedy.Err = fmt.Errorf("%w. The slot may only have come through a failover, but this server cannot show that (%v)", remedy.Err, err)
+		procedure.Details = append(procedure.Details, fmt.Sprintf("The slot may only have come through a failover, but this server cannot show that (%v)", err))
 	}
-	return remedy
+	procedure.Alternatives = []repair.Step{
+		repair.Run("Nothing missing: instead of these steps, accept the slot, which resends nothing. Before the next start", j.cfg.store().ForgetLimitSQL()),
+	}
+	return procedure.Problem()
 }
 
 // debeziumApplication begins the application_name of a connector's connections.
@@ -67,19 +69,23 @@ func (j *judge) foreignReader() error {
 	if !j.heldByOther() || j.cfg.resends() || (!debezium && !j.beyondLimit()) {
 		return nil
 	}
-	remedy := &repair.Problem{SQL: []string{j.cfg.store().ForgetLimitSQL()}}
+	steps := []repair.Step{repair.Run("If that reader delivers the events, as Debezium does, accept the slot. To do so", j.cfg.store().ForgetLimitSQL())}
 	consequence := "exit with code 3"
 	switch {
 	case j.recovers():
 		consequence = "resend every row after its old checkpoint, or exit with code 3 if rows were deleted"
-		remedy.Start = repair.With("slot.recover", "false").String()
+		steps = append(steps, repair.StartOnce("To discard the old checkpoint", repair.With("slot.recover", "false")))
 	case j.cfg.Snapshot == WhenNeeded:
 		consequence = "resend the whole table"
 	}
-	remedy.Err = fmt.Errorf("replication slot %q is being read by %s (pid %d), which does not record its progress in %s. "+
-		"When the relay takes over, it will find the slot moved, and %s. If that reader delivers the events, as Debezium does, accept the slot",
-		j.cfg.Slot, j.Slot.Holder, j.Slot.ActivePID, j.cfg.Progress, consequence)
-	return remedy
+	procedure := repair.Procedure{
+		Cause: fmt.Errorf("replication slot %q is being read by %s (pid %d), which does not record its progress in %s",
+			j.cfg.Slot, j.Slot.Holder, j.Slot.ActivePID, j.cfg.Progress),
+		Details: []string{"When the relay takes over, it will find the slot moved, and " + consequence},
+		Steps:   steps,
+		Link:    "docs/migrating-from-debezium.md#from-the-relay-to-debezium",
+	}
+	return procedure.Problem()
 }
 
 // resends reports the command of a manual recovery. It must send its rows even if a slot manager

@@ -2,6 +2,7 @@ package start
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -52,14 +53,38 @@ func (f *Facts) checkWALLevel() error {
 	if level == "logical" || onDemand && level == "replica" && !f.Standby {
 		return nil
 	}
-	remedy := &replication.Remedy{
-		Err:  replication.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level),
-		SQL:  []string{"ALTER SYSTEM SET wal_level = 'logical'"},
-		Then: "restart the server, which disconnects all of its clients (on a managed service, enable logical replication in its settings)",
-	}
+	cause := replication.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level)
+	restart := restartServer
 	if onDemand && f.Standby {
-		remedy.Err = replication.Configuration.Problem("object_state", "effective_wal_level is %s, and a standby cannot raise it; change it on the primary", level)
-		remedy.Then = "restart the primary, which disconnects all of its clients"
+		cause = replication.Configuration.Problem("object_state", "effective_wal_level is %s, and a standby cannot raise it; change it on the primary", level)
+		restart = "Restart the primary, which disconnects all of its clients"
 	}
-	return remedy
+	procedure := repair.Procedure{
+		Cause: cause,
+		Steps: []repair.Step{
+			repair.Run("On a managed service, enable logical replication in its settings. Otherwise", "ALTER SYSTEM SET wal_level = 'logical'"),
+			repair.Do(restart),
+		},
+		Link: serverSettingsGuide,
+	}
+	return procedure.Problem()
+}
+
+const (
+	restartServer       = "Restart the server, which disconnects all of its clients"
+	serverSettingsGuide = "docs/postgresql.md#settings-of-the-server"
+)
+
+// raiseLimit advises a higher max_wal_senders or max_replication_slots.
+func raiseLimit(cause error, setting string, value int, details ...string) error {
+	procedure := repair.Procedure{
+		Cause:   cause,
+		Details: details,
+		Steps: []repair.Step{
+			repair.Run("Give the server's standbys the same value first. To raise the limit", fmt.Sprintf("ALTER SYSTEM SET %s = %d", setting, value)),
+			repair.Do(restartServer),
+		},
+		Link: serverSettingsGuide,
+	}
+	return procedure.Problem()
 }

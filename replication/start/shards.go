@@ -167,15 +167,7 @@ func (j *judge) checkShards() {
 		return // first start
 	}
 	if len(missing) > 0 {
-		err := replication.Configuration.Problem("shards_incomplete",
-			"%d of %d shards have no publication, so their new events are not relayed. If %s was changed, restore the previous value instead "+
-				"of the following steps", len(missing), j.cfg.Shard.Count, repair.Option("publication.name"))
-		j.note("shards", j.Publication == nil || j.Slot == nil, &replication.Remedy{
-			Err: err,
-			SQL: missing,
-			Then: "drop the slots of those shards, which cannot be read across the gap, and start their relays once with " +
-				repair.Setting("snapshot.mode", "when_needed") + ", which resends their rows that are still in the table. " + slotguard.DropWarning,
-		})
+		j.note("shards", j.Publication == nil || j.Slot == nil, j.unpublishedShards(missing))
 	}
 	for _, member := range j.cfg.otherShards() {
 		slot := j.shards.slots[member.slot]
@@ -185,6 +177,26 @@ func (j *judge) checkShards() {
 				member.slot, member.index))
 		}
 	}
+}
+
+// unpublishedShards reports the shards whose publications the statements create.
+func (j *judge) unpublishedShards(statements []string) error {
+	procedure := repair.Procedure{
+		Cause: replication.Configuration.Problem("shards_incomplete",
+			"%d of %d shards have no publication, so their new events are not relayed", len(statements), j.cfg.Shard.Count),
+		Details: []string{"If " + repair.Option("publication.name") + " was changed, restore the previous value instead of these steps"},
+		Steps: []repair.Step{
+			repair.Do(repair.StopWriters + repair.AndStopPruner),
+			repair.Run("To create the publications", statements...),
+			repair.Do(slotguard.DropWarning + ". To accept that, stop those shards' relays and drop their slots, which cannot be read across the gap"),
+			repair.Do("To resend the rows that are still in the table, start those relays once with", repair.With("snapshot.mode", "when_needed").String()),
+			repair.Do("Wait until each of them " + repair.StreamingSignal),
+			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
+			repair.Do("Remove the added option, and restart the pruner"),
+		},
+		Link: "docs/sharding.md",
+	}
+	return procedure.Problem()
 }
 
 func (j *judge) checkShardSupport() error {
@@ -207,7 +219,7 @@ func (j *judge) checkShardFilter(t *Table) error {
 	if actual, _ := shard.ParseFilter(t.Filter); actual == t.shard {
 		return nil
 	}
-	return configured(repair.ReasonPublicationShape, fmt.Errorf("publication %q does not select the rows of shard %d in %s: its row filter is %q, expected %q",
+	return unpublishedRows(fmt.Errorf("publication %q does not select the rows of shard %d in %s: its row filter is %q, expected %q",
 		j.cfg.Publication, j.cfg.Shard.Index, t, t.Filter, t.shardCondition()), j.republish(t)...)
 }
 

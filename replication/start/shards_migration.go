@@ -64,11 +64,18 @@ func (j *judge) readsSingleShard() bool {
 // The new slot holds every event after its creation, and the shards deliver every event before it. Events in the
 // overlap are duplicated, but the first delivery of each is in order.
 func (j *judge) nextMigrationStep(shardSlots []string) error {
-	step := func(number int, instruction string) error {
-		return replication.Human.Problem("shards_other",
-			"cannot start unsharded: the shard slots %s exist. Restore %s and %s, or migrate to one slot (docs/sharding.md). Step %d of 3: %s",
-			strings.Join(shardSlots, ", "), repair.Option("shard.count"), repair.Option("shard.index"), number, instruction)
+	stage := func(number int, goal string, steps ...repair.Step) *repair.Procedure {
+		return &repair.Procedure{
+			Cause: replication.Human.Problem("shards_other", "cannot start unsharded: the shard slots %s exist, and keep their events", strings.Join(shardSlots, ", ")),
+			Details: []string{
+				fmt.Sprintf("Restore %s and %s, or migrate to one slot", repair.Option("shard.count"), repair.Option("shard.index")),
+				fmt.Sprintf("Step %d of 3: %s", number, goal),
+			},
+			Steps: steps,
+			Link:  "docs/sharding.md#migrating-to-one-slot",
+		}
 	}
+	repeat := repair.Do("Repeat this command for the next step of the migration")
 	if j.Slot != nil && j.fitsSlot() != nil {
 		return j.fitsSlot()
 	}
@@ -76,29 +83,22 @@ func (j *judge) nextMigrationStep(shardSlots []string) error {
 		return err
 	}
 	if j.Publication == nil || !j.Slot.created() || j.unreadable() != nil {
-		instruction := "create the unsharded slot, with each statement in its own transaction"
+		goal := "create the unsharded slot"
 		if j.Slot != nil {
-			instruction += ". That replaces the existing one. " + slotguard.DropWarning
+			goal += ". That replaces the existing one. " + slotguard.DropWarning
 		}
-		return &replication.Remedy{
-			Err:  step(1, instruction),
-			SQL:  j.createUnshardedSQL(),
-			Then: "repeat this command for the next step",
-		}
+		return stage(1, goal, repair.Run("With each statement in its own transaction", j.createUnshardedSQL()...), repeat).Problem()
 	}
 	for _, name := range shardSlots {
 		slot := j.shards.slots[name]
 		if slot.ConfirmedFlushLSN < j.Slot.ConfirmedFlushLSN || j.shards.slots[MarkerName(name)] != nil || slot.Active {
-			return step(2, fmt.Sprintf("run the relays of all shards until they have finished any snapshot and confirmed LSN %s, "+
-				"stop them, and repeat this command (%s is at %s, active: %t)",
-				pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), name, pglogrepl.LSN(slot.ConfirmedFlushLSN), slot.Active))
+			goal := fmt.Sprintf("let the shards catch up (%s is at %s, active: %t)", name, pglogrepl.LSN(slot.ConfirmedFlushLSN), slot.Active)
+			catchUp := "Run the relays of all shards until they have finished any snapshot and confirmed LSN " + pglogrepl.LSN(j.Slot.ConfirmedFlushLSN).String()
+			return stage(2, goal, repair.Do(catchUp), repair.Do("Stop them"), repeat)
 		}
 	}
-	return &replication.Remedy{
-		Err:  step(3, "drop the shards, which have delivered every event that the new slot lacks"),
-		SQL:  j.dropShardsSQL(shardSlots),
-		Then: "start the relay",
-	}
+	return stage(3, "drop the shards, which have delivered every event that the new slot lacks",
+		repair.Run("To drop them", j.dropShardsSQL(shardSlots)...), repair.Do("Start the relay")).Problem()
 }
 
 // checkMigrationTarget keeps the shards from being replaced by a publication that omits events.

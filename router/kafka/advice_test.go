@@ -54,7 +54,7 @@ func TestDeadLetterHasTheRemedyOfTheStop(t *testing.T) {
 		}
 		r := newRig(t, c.withDeadLetters())
 		r.runAll(t, unsendable())
-		if !strings.Contains(r.log.String(), `"remedy":"`+stop.Hint) {
+		if !strings.Contains(r.log.String(), `"remedy":"`+strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(stop.Hint)) {
 			t.Errorf("%s: the log lacks %q", name, stop.Hint)
 		}
 	}

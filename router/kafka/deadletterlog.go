@@ -52,7 +52,7 @@ func (l *deadLetterLog) add(m *Message, partition int32, now time.Time) {
 // deadLetterRemedy is the remedy with which the relay would have stopped, and the step that a dead letter needs after it.
 func deadLetterRemedy(r *RecordError) string {
 	return cmp.Or(r.Hint, "correct the event, or the option or schema that the error names") +
-		"; then resend the event, see docs/incidents.md#resending-dead-letters"
+		"\nthen resend the event, see docs/incidents.md#resending-dead-letters"
 }
 
 // writeDue logs the counts whose interval has ended.

@@ -68,15 +68,15 @@ func (e *RecordError) Error() string {
 		fmt.Fprintf(&b, ", position %d", e.Message.LSN)
 	}
 	fmt.Fprintf(&b, ": %s: %s", e.Reason, e.Detail)
-	if e.Hint != "" {
-		b.WriteString("; " + e.Hint)
-	}
 	switch r := e.Message.dead; {
 	case r == nil:
 	case r.Stage == StageRoute:
 		fmt.Fprintf(&b, "; the row could not be routed: %s: %s", r.Reason, r.Detail)
 	default:
 		fmt.Fprintf(&b, "; its original topic was %q: %s: %s", shown(r.Topic), r.Reason, r.Detail)
+	}
+	if e.Hint != "" {
+		b.WriteString("; " + e.Hint)
 	}
 	return b.String()
 }
@@ -120,8 +120,8 @@ func (s Security) configError(code sarama.KError, doing string) *ConfigError {
 	switch code {
 	case sarama.ErrClusterAuthorizationFailed:
 		option = "ACL Write on the topics" // before Kafka 2.8, IdempotentWrite on the cluster
-		advice := "grant the ACLs: kafka-acls.sh --add --allow-principal User:NAME --operation Write --operation Describe --topic TOPIC " +
-			"(before Kafka 2.8 also --operation IdempotentWrite --cluster)"
+		advice := "grant the ACLs, before Kafka 2.8 also IdempotentWrite on the cluster:\n\t" +
+			"kafka-acls.sh --add --allow-principal User:NAME --operation Write --operation Describe --topic TOPIC"
 		if s.usesIAM() {
 			option, advice = optionIAMPolicy, awsauth.AllowIdempotentWrites()+", and "+awsauth.AllowOnTopic("TOPIC", "Write")
 		}

@@ -152,23 +152,23 @@ func (s *session) refuseTopic(t *topic, code sarama.KError, detail string) {
 	s.trouble.abandon(&t.failing, time.Now()) // nothing waits for it any more
 }
 
-// wayOut is what an operator can do about a refusal.
+// wayOut is what an operator can do about a refusal. Any command ends the text, on a line of its own.
 func (s *session) wayOut(topic, reason string) string {
 	server := s.cfg.BootstrapServers[0]
 	switch reason {
 	case ReasonNoTopic:
 		spec := s.cfg.specOf(topic)
-		return fmt.Sprintf("create it: kafka-topics.sh --bootstrap-server %s %s; or start with %s",
-			server, topicadvice.CreateArgs(topic, spec.partitions, spec.replicas), repair.Setting("topic.creation.enable", "true"))
+		return fmt.Sprintf("start with %s, or create the topic:\n\tkafka-topics.sh --bootstrap-server %s %s",
+			repair.Setting("topic.creation.enable", "true"), server, topicadvice.CreateArgs(topic, spec.partitions, spec.replicas))
 	case codeName(sarama.ErrMessageSetSizeTooLarge):
-		return fmt.Sprintf("the record does not fit into a log segment of the topic; raise that size: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config segment.bytes=N", server, topic)
+		return fmt.Sprintf("the record does not fit into a log segment of the topic; raise that size:\n\tkafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config segment.bytes=N", server, topic)
 	case codeName(sarama.ErrMessageSizeTooLarge):
-		return fmt.Sprintf("raise the topic's limit: kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config max.message.bytes=N", server, topic)
+		return fmt.Sprintf("raise the topic's limit:\n\tkafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config max.message.bytes=N", server, topic)
 	case codeName(sarama.ErrTopicAuthorizationFailed):
 		if s.cfg.Security.usesIAM() {
 			return awsauth.AllowOnTopic(topic, "Write") + ", and kafka-cluster:CreateTopic if the relay is to create it"
 		}
-		return fmt.Sprintf("grant the ACLs: kafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME %s --topic %s", server, s.neededOperations(topic), topic)
+		return fmt.Sprintf("grant the ACLs:\n\tkafka-acls.sh --bootstrap-server %s --add --allow-principal User:NAME %s --topic %s", server, s.neededOperations(topic), topic)
 	case codeName(sarama.ErrClusterAuthorizationFailed):
 		if s.cfg.Security.usesIAM() {
 			return fmt.Sprintf("create topic %s manually, or %s", topic, awsauth.AllowOnTopic(topic, "Create"))
@@ -179,11 +179,13 @@ func (s *session) wayOut(topic, reason string) string {
 	case ReasonTooLarge:
 		return "raise max.request.size here, and max.message.bytes of the topic if that is smaller"
 	case ReasonNoPartition:
-		return fmt.Sprintf("correct the partition column, or add partitions: kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N (that moves keys, also those of other producers, and cannot be undone); a topic that the relay creates needs a positive topic.creation.default.partitions", server, topic)
+		return fmt.Sprintf("correct the partition column, or add partitions. A topic that the relay creates needs a positive topic.creation.default.partitions. "+
+			"This command moves keys, also those of other producers, and cannot be undone:\n\t"+
+			"kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions N", server, topic)
 	case codeName(sarama.ErrInvalidReplicationFactor): // also the answer while brokers are down
 		return "if no broker is down, set " + s.cfg.replicationOption(topic) + " to at most their number"
 	case ReasonTimestamp:
-		return "correct the timestamp column, which is read as UTC, so that a local time can be hours ahead; to let the waiting events through, " +
+		return "correct the timestamp column, which is read as UTC, so that a local time can be hours ahead.\nTo let the waiting events through, " +
 			"raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the topic, or set its message.timestamp.type=LogAppendTime, " +
 			"which replaces the timestamps of all of its producers"
 	case codeName(sarama.ErrInvalidRecord), codeName(sarama.ErrInvalidMessage):

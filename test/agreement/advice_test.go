@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 const (
@@ -116,7 +117,7 @@ func TestAdviceAfterARename(t *testing.T) {
 		{name: "waiting rows were deleted", sql: numberedOutbox, commit: func(f *follower) {
 			rename(f)
 			f.paste(`DELETE FROM outbox WHERE position > (SELECT done FROM outbox_relay)`)
-			f.find(f.requireFailure(), `(?s)deleted.*recipes.md#renaming-a-relay.*UPDATE`)
+			f.find(f.requireFailure(), `(?s)deleted.*follow the link instead.*UPDATE.*recipes.md#renaming-a-relay`)
 			f.followPage("recipes.md", "Renaming a relay", "old=outbox_relay", "old=$db", "new=shop_relay", "new=$db_new")
 		}},
 		{name: "recipe", sql: numberedOutbox, commit: byRecipe},
@@ -143,7 +144,7 @@ func TestAdviceForASecondRelay(t *testing.T) {
 		{name: "shared publication of a stopped relay", sql: numberedOutbox, commit: func(f *follower) {
 			f.stopRelay(f.runRelay())
 			f.configure(newName)
-			f.find(f.requireRejection(), "second relay must not .*-publication.name")
+			f.find(f.requireRejection(), "second relay .* must not .*-publication.name")
 			f.configure(ownPublication)
 			f.requireSetup(0)
 			f.writeSome()
@@ -171,7 +172,7 @@ func TestAdviceForASecondRelay(t *testing.T) {
 			f.configure(newName)
 			migrate(f.world)
 			f.writeSome()
-			f.paste(f.find(f.requireFailure(), `second relay.* (UPDATE .*?;)`))
+			f.paste(printed.Choice(f.t, f.requireFailure(), "second relay"))
 		}},
 		{name: "shared name", sql: numberedOutbox, options: []string{polling}, commit: func(f *follower) {
 			f.leaveEventsWaiting()
@@ -308,7 +309,7 @@ func TestAdviceAboutSlots(t *testing.T) {
 		{name: "first start with an existing publication", sql: numberedOutbox + "; " + publication, commit: func(f *follower) {
 			f.requireSetup(2)
 			f.writeSome()
-			f.paste(f.find(f.requireFailure(), `first start.* (UPDATE .*?;)`))
+			f.paste(printed.Choice(f.t, f.requireFailure(), "First start"))
 		}},
 		{name: "takeover without the slot's name", sql: connector, options: []string{itsPublication, newName}, commit: func(f *follower) {
 			f.exec(createSlot)

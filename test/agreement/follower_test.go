@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
 
@@ -88,19 +89,28 @@ func (f *follower) forbid(text, phrase string) {
 	}
 }
 
-var firstRemedy = regexp.MustCompile(`:\n((?:\t.*;\n)+)|with:\n\t(-.*)|(?:add|set) (-slot\.create|-table\.field\.position \w+)|same options and -setup`)
+// remedyInProse matches the advice that is too short for a command of its own.
+var remedyInProse = regexp.MustCompile(`set (-table\.field\.position \w+)|same options and -setup`)
 
+// takeFirstRemedy does what a hurried reader sees first.
 func (f *follower) takeFirstRemedy(message string) {
 	f.t.Helper()
-	switch match := firstRemedy.FindStringSubmatch(message + "\n"); {
-	case match == nil:
-		f.t.Fatalf("no remedy in:\n%s", message)
-	case match[1] != "":
-		f.paste(match[1])
-	case match[2]+match[3] != "":
-		f.args = append(f.args, f.words(match[2]+match[3])...)
-	default:
+	step, hasCommand := printed.Read(f.t, message).Choose("")
+	prose := message
+	if hasCommand {
+		prose, _, _ = strings.Cut(message, "\t"+step.Commands[0].Text)
+	}
+	switch match := remedyInProse.FindStringSubmatch(prose); {
+	case match != nil && match[1] != "":
+		f.args = append(f.args, f.words(match[1])...)
+	case match != nil:
 		f.setup("$owner")
+	case step.All(printed.Statement) != nil:
+		f.paste(strings.Join(step.All(printed.Statement), "\n"))
+	case step.All(printed.StartOptions) != nil:
+		f.args = append(f.args, printed.Words(f.t, step.All(printed.StartOptions)...)...)
+	default:
+		f.t.Fatalf("no remedy in:\n%s", message)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -203,6 +204,7 @@ var sqlStates = map[string]string{"default_transaction_read_only is on": "SQLSTA
 // explains reports whether the text gives the cause of one of the report's errors or, if it has none, of a warning.
 func (r *report) explains(text string) bool {
 	const significant = 50
+	text = strings.NewReplacer(".\n1. ", ". ", ".\n", ". ").Replace(text) // a finding's message is one line
 	problems := r.errors()
 	if r.ExitCode == 0 {
 		problems = r.findings("warning")
@@ -372,8 +374,6 @@ func (w *world) repair(findings []finding) (promised bool) {
 // bothNames is the relay's advice for rows that are already in the slot under a partition's name, which -check cannot see.
 var bothNames = regexp.MustCompile(`outbox table (\S+) has rows .* of its partition (\S+), .* restart with both names`)
 
-var startOnce = regexp.MustCompile(`once with:\n\t(.*)`)
-
 // followRelay does what /readyz or the relay's last error says, and reports whether that was a -setup that exited with 0.
 func (w *world) followRelay(advice string) (promised bool) {
 	fmt.Fprintln(&w.printed, "the relay's advice:", advice)
@@ -382,8 +382,8 @@ func (w *world) followRelay(advice string) (promised bool) {
 	if names := bothNames.FindStringSubmatch(advice); names != nil {
 		w.args = append(w.args, "-table.include.list", names[1]+","+names[2])
 	}
-	if options := startOnce.FindStringSubmatch(advice); options != nil {
-		w.args = append(w.args, w.words(options[1])...)
+	if step, found := printed.Read(w.t, advice).Choose("once with"); found {
+		w.args = append(w.args, printed.Words(w.t, step.All(printed.StartOptions)...)...)
 	}
 	return strings.Contains(advice, "-setup") && w.runPrintedSetup(w.setupCommand())
 }
@@ -411,11 +411,11 @@ func (w *world) words(command string) []string {
 	return strings.Split(strings.TrimSpace(out), "\n")
 }
 
-var printedSQL = regexp.MustCompile(`:\n((?:\t.*;\n)+)`)
-
 func (w *world) runPrintedSQL(out string) {
-	for _, match := range printedSQL.FindAllStringSubmatch(out, -1) {
-		w.psql(match[1])
+	for _, step := range printed.Read(w.t, out).Steps {
+		if statements := step.All(printed.Statement); statements != nil {
+			w.psql(strings.Join(statements, "\n"))
+		}
 	}
 }
 
@@ -424,7 +424,8 @@ var (
 	rowCount   = regexp.MustCompile(`(\d+) existing rows|(\d+) rows of \S+ predate|"rows_before":(\d+)`)
 )
 
-const unlessRecovered = "are sent only if slot recovery covers the table"
+// unlessRecovered reports an unpublished table, whose rows only slot recovery sends by itself.
+const unlessRecovered = "new rows miss the slot"
 
 // recovers reports whether the outbox has a checkpoint, and no option turns recovery off.
 func (w *world) recovers() bool {
@@ -447,17 +448,15 @@ func (w *world) noteDisclaimers() {
 	w.examined = w.printed.Len()
 }
 
-var printedResend = regexp.MustCompile(`(?m)^\t(outbox-relay .*-resend.*)$`)
-
 // auditIfAdvised sends the rows that an accepted slot lacked.
 func (w *world) auditIfAdvised() {
-	if !strings.Contains(w.printed.String(), "run -verify true with the same options") {
+	if !strings.Contains(w.printed.String(), "If the table has rows, run outbox-relay") {
 		return
 	}
 	out, _ := w.run("", slices.Concat([]string{"outbox-relay"}, w.args, []string{"-verify", "true"})...)
 	w.printed.WriteString(out)
-	for _, command := range printedResend.FindAllStringSubmatch(out, -1) {
-		out, _ := w.run("", "bash", "-c", command[1]+" -resend.confirm")
+	for _, command := range printed.Read(w.t, out).All(printed.Shell) {
+		out, _ := w.run("", "bash", "-c", command+" -resend.confirm")
 		w.printed.WriteString(out)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -181,12 +182,10 @@ func (r *roundTrip) followCheck() {
 	r.t.Helper()
 	check := guideCommand(r.t, plainRelay+" -check")
 	report := r.run(check)
-	_, remedy, found := strings.Cut(report, "UPDATE ")
-	if !found || !strings.Contains(strings.Join(strings.Fields(report), " "), takeoverWarning) || !strings.Contains(report, "Debezium") {
+	if !strings.Contains(strings.Join(strings.Fields(report), " "), takeoverWarning) || !strings.Contains(report, "Debezium") {
 		r.t.Fatalf("-check does not warn:\n%s", report)
 	}
-	remedy, _, _ = strings.Cut(remedy, "\n")
-	r.db.Exec(r.t, "UPDATE "+remedy)
+	r.db.Exec(r.t, printed.Choice(r.t, report, "accept the slot"))
 	r.awaitEvents()
 	r.toRelay()
 	r.stopRelay(r.t, r.leader)

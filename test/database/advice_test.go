@@ -1,8 +1,10 @@
 package database_test
 
 import (
-	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // repairOf returns the first repair of -check that contains a phrase.
@@ -10,11 +12,13 @@ func (r *rig) repairOf(t *testing.T, phrase string, args ...string) string {
 	t.Helper()
 	check := r.launch(t, append(args, "-check")...)
 	check.AwaitEnd(t, patience)
-	repair := regexp.MustCompile(`; repair: (.*` + phrase + `.*)`).FindStringSubmatch(check.Stdout())
-	if repair == nil {
-		t.Fatalf("no repair with %s in:\n%s", phrase, check.Stdout())
+	for _, step := range printed.Read(t, check.Stdout()).Steps {
+		if sql := strings.Join(step.All(printed.Statement), "\n"); strings.Contains(sql, phrase) {
+			return sql
+		}
 	}
-	return repair[1]
+	t.Fatalf("no repair with %s in:\n%s", phrase, check.Stdout())
+	return ""
 }
 
 func TestPublishingAPartitionKeepsTheOtherOutboxes(t *testing.T) {
@@ -41,7 +45,7 @@ func TestRowsOfARecreatedOutboxWithoutAPositionAreFound(t *testing.T) {
 	p := r.stream(t)
 	r.db.Exec(t, `DROP TABLE outbox; `+outboxTable)
 	r.insert(t, "r1")
-	p.mustTurnRed(t, "-verify true prints the -resend command")
+	p.mustTurnRed(t, "-verify true")
 	r.db.Exec(t, r.repairOf(t, "ADD TABLE"))
 	r.awaitConfirmed(t)
 	audit := r.launch(t, "-verify=true")

@@ -3,10 +3,10 @@ package database_test
 import (
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
@@ -27,13 +27,10 @@ func (r *rig) requireRecords(t testing.TB, want ...string) {
 // resendAsAdvised runs the command in the output of -verify.
 func resendAsAdvised(t *testing.T, audit *relay) {
 	t.Helper()
-	command := regexp.MustCompile(`(?m)^\t(outbox-relay .*)$`).FindStringSubmatch(audit.Stdout())
-	if command == nil {
-		t.Fatalf("no command in:\n%s", audit.Stdout())
-	}
+	command := printed.Commands(t, audit.Stdout(), printed.Shell)
 	program := filepath.Dir(proctest.Build(t, procs.RelayPackage)) + "/"
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", program+command[1]+" -resend.confirm").CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", command[1], err, out)
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", program+command+" -resend.confirm").CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
 }
 
@@ -77,13 +74,7 @@ func TestChildThatIsNotStreamedIsReportedAndRepaired(t *testing.T) {
 			r.insert(t, "r3")
 			p.mustTurnRed(t, "public.outbox_2027")
 			for _, repair := range test.repairs {
-				check := r.launch(t, "-check")
-				check.AwaitEnd(t, patience)
-				sql := regexp.MustCompile(`ALTER .*` + repair + `.*`).FindString(check.Stdout())
-				if sql == "" {
-					t.Fatalf("no %s in:\n%s", repair, check.Stdout())
-				}
-				r.db.Exec(t, sql)
+				r.db.Exec(t, r.repairOf(t, repair))
 			}
 			p.AwaitReady(t)
 

@@ -2,25 +2,21 @@ package database_test
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-// lastResort is the statement that gives a transaction up.
-var lastResort = regexp.MustCompile(`SELECT pg_replication_slot_advance\('[^']+', '[0-9A-F/]+'\)`)
-
-// giveUp runs the last resort that a text names.
+// giveUp runs the last resort that a log line names.
 func (r *rig) giveUp(t testing.TB, text string) {
 	t.Helper()
-	sql := lastResort.FindString(text)
-	if sql == "" {
-		t.Fatalf("no last resort in %s", text)
-	}
+	message, _ := procs.LineField(text, "error")
+	sql := printed.SQL(t, message)
 	awaitTrue(t, r.db.DSN, "nobody reads the slot", `SELECT NOT active FROM pg_replication_slots WHERE slot_name = '`+r.db.Name+`'`)
 	r.db.Exec(t, sql)
 }

@@ -1,10 +1,10 @@
 package database_test
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func TestAdviceForLostSlotIsOrderedAndBounded(t *testing.T) {
@@ -16,13 +16,8 @@ func TestAdviceForLostSlotIsOrderedAndBounded(t *testing.T) {
 		('old', 'all', 'k', 'T', 'x', '2026-01-01'), ('first', 'all', 'k', 'T', 'x', '2026-03-01')`)
 	p := r.launch(t)
 	p.MustEnd(t, exitHuman, "stop the pruner")
-	advice := p.Stderr() + p.Stdout()
-	flags := wayOut.FindStringSubmatch(advice)
-	bound := regexp.MustCompile(`-snapshot.where \\"(.+?)\\"`).FindStringSubmatch(advice)
-	if flags == nil || bound == nil {
-		t.Fatalf("incomplete advice: %s", advice)
-	}
-	options := append(strings.Fields(flags[1]), "-snapshot.where", strings.Replace(bound[1], "TIME", "2026-02-01", 1))
+	// The message leaves the time bound to the manual.
+	options := append(printed.Options(t, p.LastError(t)), "-snapshot.where", "created_at >= '2026-02-01' OR created_at IS NULL")
 	r.stream(t, options...).Stop(t)
 	if got := ids(r.records(t, "first", "second")); !slices.Equal(got, []string{"first", "second"}) {
 		t.Errorf("records %v, want first, second", got)

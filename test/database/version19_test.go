@@ -1,13 +1,13 @@
 package database_test
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -19,7 +19,7 @@ func TestDecodesAtWALLevelReplica(t *testing.T) {
 	standby := standbyOf(t, server, replica)
 	onStandby := &rig{db: r.db, dsn: standby.DSN(r.db.Name) + "&target_session_attrs=standby", bootstrap: r.bootstrap}
 
-	onStandby.launch(t, "-slot.create").MustEnd(t, exitConfig, "effective_wal_level is replica", "restart the primary")
+	onStandby.launch(t, "-slot.create").MustEnd(t, exitConfig, "effective_wal_level is replica", "Restart the primary")
 	r.launch(t, "-slot.create", "-check").MustEnd(t, 0, "creating the slot raises effective_wal_level")
 
 	r.stream(t, "-slot.create").Stop(t)
@@ -41,8 +41,6 @@ func TestDecodesAtWALLevelReplica(t *testing.T) {
 	r.records(t, "r2", "r3")
 	p.Stop(t)
 }
-
-var alterPublication = regexp.MustCompile(`ALTER PUBLICATION [^;]+`)
 
 // The advice must publish the outbox again, and change nothing else about the publication.
 func TestOutboxExcludedByExcept(t *testing.T) {
@@ -73,7 +71,7 @@ func TestOutboxExcludedByExcept(t *testing.T) {
 			r.launch(t, "-check").MustEnd(t, exitConfig, "with EXCEPT", "SET ALL TABLES")
 
 			advice, _ := procs.LineField(p.Await(t, 0, "new rows may not be relayed").Text, "error")
-			execAt(t, r.db.DSN, alterPublication.FindAllString(advice, -1)...)
+			execAt(t, r.db.DSN, printed.SQL(t, advice))
 			p.AwaitReady(t)
 			r.insert(t, "r1")
 			r.records(t, "r1")

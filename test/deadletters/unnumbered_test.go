@@ -1,7 +1,6 @@
 package deadletters_test
 
 import (
-	"regexp"
 	"strconv"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // newUnnumberedRig has sent a snapshot of three rows that are older than the position column. One is a dead letter.
@@ -56,7 +56,7 @@ func TestDeadLetterAtPositionZeroOutlivesKafkasCopy(t *testing.T) {
 		redrive := r.Relay("-resend=dead-letters", "-resend.confirm", raisedLimit)
 		redrive.MustEnd(t, exitIntervention)
 		r.requireListed(0)
-		statement = regexp.MustCompile(`UPDATE .*;`).FindString(redrive.Stdout())
+		statement = printed.SQL(t, redrive.Stdout())
 	}
 	r.Relay("-resend=position = 0", "-resend.confirm", raisedLimit).MustEnd(t, 0)
 	r.Exec(statement)

@@ -39,7 +39,7 @@ func TestLostSlotWithRecovery(t *testing.T) {
 			return
 		}
 		remedy := r.awaitRemedy()
-		requireInOrder(t, remedy, "stop such writers", "run:", "wait until", "Only then", "write again")
+		requireInOrder(t, remedy, "1. Stop writers that delete their rows", "run:", "wait until", "Start the writers", "write again")
 		r.startAsAdvised(remedy)
 		r.WriteAgain(since)
 		r.RequireArrived()
@@ -57,7 +57,7 @@ func TestLostSlotWithoutRecovery(t *testing.T) {
 				r.StartWriting()
 				since := r.loseSlot(func() { fault(r) })
 				remedy := r.awaitRemedy()
-				requireInOrder(t, remedy, "writers that delete their rows", "start once with", "wait until", "Only then", "write again")
+				requireInOrder(t, remedy, "writers that delete their rows", "start once with", "Wait until", "Start the writers", "write again")
 				r.startAsAdvised(remedy)
 				if deletes {
 					r.WriteAgain(since)

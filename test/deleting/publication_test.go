@@ -3,6 +3,8 @@ package deleting_test
 import (
 	"testing"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 const (
@@ -21,7 +23,7 @@ func TestHarmlessChangeOfPublication(t *testing.T) {
 		r.AwaitWrites()
 		if deletes {
 			remedy := r.awaitRemedy()
-			requireInOrder(t, remedy, "-slot.recover=false", "Remove slot.recover=false only if every writer keeps its rows")
+			requireInOrder(t, remedy, "-slot.recover=false", "remove it only if every writer keeps its rows")
 			requireNone(t, remedy, "'polling'")
 			r.AwaitWrites()
 			r.startAsAdvised(remedy)
@@ -41,9 +43,9 @@ func TestUnpublishedTable(t *testing.T) {
 		since := time.Now().Add(-time.Second) // for the transactions that are open
 		r.Exec(unpublishSQL)
 		remedy := r.awaitError(`"message":"new rows may not be relayed"`)
-		requireInOrder(t, remedy, "stop writers that delete their rows until it is added", "only then", "run:")
+		requireInOrder(t, remedy, "1. Stop writers that delete their rows", "run:", "Start the writers", "write again")
 		r.AwaitWrites()
-		r.Exec(printedSQL.FindStringSubmatch(remedy)[1])
+		r.Exec(printed.SQL(t, remedy))
 		r.awaitError("new rows are relayed again")
 		if deletes {
 			r.WriteAgain(since)
@@ -88,7 +90,8 @@ func TestReusedPositionsBesideDeletingWriter(t *testing.T) {
 	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert, truncate')`)
 	r.StartWriting()
 	r.AwaitWrites()
-	requireInOrder(t, r.awaitRemedy(), "positions were reused", "If any writer deletes its rows", "-slot.recover=false", "run:")
-	r.stream("-slot.recover=false")
+	remedy := r.awaitRemedy()
+	requireInOrder(t, remedy, "positions were reused", `If any writer deletes its rows, skip to "Deleted rows"`, "run:")
+	r.stream(printed.Words(t, printed.Choice(t, remedy, "Deleted rows:"))...)
 	r.RequireDelivered()
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 )
@@ -92,23 +93,16 @@ func (r *rig) run(code int, args ...string) string {
 	return command.Stdout() + command.Stderr()
 }
 
-var (
-	printedSQL     = regexp.MustCompile(`run:\n((?:\t.*\n?)+)`)
-	printedOptions = regexp.MustCompile(`start once with:\n\t(.*)`)
-	printedSignal  = regexp.MustCompile(`wait until (?:it|the relay) logs "([^"]+)"`)
-	printedResend  = regexp.MustCompile(`(?m)^\t(outbox-relay .*-resend.*)$`)
-)
+var printedSignal = regexp.MustCompile(`[Ww]ait until (?:it|the relay) logs "([^"]+)"`)
 
 // startAsAdvised runs the statements of a remedy, starts the relay with its options, and waits for what it says to wait for.
 func (r *rig) startAsAdvised(remedy string) {
 	r.t.Helper()
-	if match := printedSQL.FindStringSubmatch(remedy); match != nil {
-		r.Exec(match[1])
+	message := printed.Read(r.t, remedy)
+	for _, statement := range message.All(printed.Statement) {
+		r.Exec(statement)
 	}
-	var options []string
-	if match := printedOptions.FindStringSubmatch(remedy); match != nil {
-		options = strings.Fields(match[1])
-	}
+	options := printed.Words(r.t, message.All(printed.StartOptions)...)
 	r.relay = r.Relay(options...).Listening(r.t)
 	if match := printedSignal.FindStringSubmatch(remedy); match != nil {
 		r.relay.Await(r.t, 0, match[1])
@@ -121,11 +115,7 @@ func (r *rig) startAsAdvised(remedy string) {
 func (r *rig) resendAsAudited() {
 	r.t.Helper()
 	report := r.run(exitOperator, "-slot.recover=false", "-verify", "true")
-	match := printedResend.FindStringSubmatch(report)
-	if match == nil {
-		r.t.Fatalf("no command in:\n%s", report)
-	}
-	r.MustShell(match[1] + " -resend.confirm")
+	r.MustShell(printed.Commands(r.t, report, printed.Shell) + " -resend.confirm")
 }
 
 // requireInOrder requires phrases in a text, one after the other.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -242,11 +243,7 @@ func (r *rig) repairPositions(t *testing.T) {
 	p := r.launch(t)
 	p.MustEnd(t, exitConfig)
 	message, _ := procs.LineField(strings.TrimSpace(p.Tail(1)), "error")
-	_, repair, found := strings.Cut(message, "run:\n")
-	if !found {
-		t.Fatalf("no statement in %q", message)
-	}
-	r.db.Exec(t, repair)
+	r.db.Exec(t, printed.SQL(t, message))
 }
 
 func TestRepairOfSharedPositionsSendsOnlyTheNewRows(t *testing.T) {

@@ -153,7 +153,7 @@ func TestRepairOfAPublicationNamesItsOtherReadersOnce(t *testing.T) {
 	s := newPlainService(t, []string{`CREATE ROLE $db LOGIN REPLICATION`, createOutbox, `ALTER TABLE outbox REPLICA IDENTITY NOTHING`,
 		`CREATE PUBLICATION shared`}, "publication.name=shared")
 	out := s.run(relay+" -check", 2)
-	requireLines(t, out, `primary key.*If anything else reads this publication.*publish = 'insert'`)
+	requireLines(t, out, `primary key`, `If anything else reads this publication`, `publish = 'insert'`)
 	requireNoLine(t, out, `other subscribers.*anything else reads`)
 }
 

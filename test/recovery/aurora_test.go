@@ -6,7 +6,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // onAurora returns a rig on a server that rejects the same functions as Aurora with logical replication. It starts nothing.
@@ -22,12 +21,7 @@ func onAurora(t *testing.T, options ...string) *rig {
 // followOptions restarts a relay that has refused its slot with the options from its message.
 func (r *rig) followOptions() {
 	r.t.Helper()
-	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
-	advice := printedOptions.FindStringSubmatch(message)
-	if advice == nil {
-		r.t.Fatalf("no options in %s", message)
-	}
-	r.relay = r.Relay(strings.Fields(advice[1])...).Streaming(r.t)
+	r.relay = r.Relay(r.printedOptionsOfExit()...).Streaming(r.t)
 	r.AwaitDelivery()
 }
 

@@ -1,11 +1,9 @@
 package recovery_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
-	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
 // withoutPosition returns a rig whose outbox has no position column. It starts nothing.
@@ -36,12 +34,7 @@ func TestReplacedSlotIsNoticedWithoutPositionColumn(t *testing.T) {
 		r.relay = r.Relay()
 		r.requireRefusal(reason)
 
-		message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
-		advice := printedOptions.FindStringSubmatch(message)
-		if advice == nil {
-			t.Fatalf("no options in %s", message)
-		}
-		r.relay = r.Relay(strings.Fields(advice[1])...).Streaming(t)
+		r.relay = r.Relay(r.printedOptionsOfExit()...).Streaming(t)
 		r.AwaitDelivery()
 		r.stopRelay()
 		r.relay = r.Relay().Streaming(t)

@@ -1,7 +1,6 @@
 package recovery_test
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -37,20 +37,11 @@ func (r *rig) requireRefusal(reason string) {
 	r.relay.MustEnd(r.t, exitOperator, reason)
 }
 
-var (
-	printedSQL     = regexp.MustCompile(`run:\n((?:\t.*\n?)+)`)
-	printedOptions = regexp.MustCompile(`start once with:\n\t(.*)`)
-)
-
 // followAdvice executes the SQL in the error of a log line.
 func (r *rig) followAdvice(line procs.Line) {
 	r.t.Helper()
 	message, _ := procs.LineField(line.Text, "error")
-	match := printedSQL.FindStringSubmatch(message)
-	if match == nil {
-		r.t.Fatalf("no SQL in %s", line.Text)
-	}
-	r.Exec(match[1])
+	r.Exec(printed.SQL(r.t, message))
 }
 
 // resumeAsAdvised executes the SQL with which the relay exited, and starts it again.
@@ -235,12 +226,7 @@ func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
 	r.relay = r.Relay("-slot.recover")
 	r.relay.MustEnd(t, exitOperator, "does not exist")
 
-	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
-	advice := printedOptions.FindStringSubmatch(message)
-	if advice == nil {
-		t.Fatalf("no options in %s", message)
-	}
-	once := r.Relay(append([]string{"-slot.recover"}, strings.Fields(advice[1])...)...).Listening(t)
+	once := r.Relay(append([]string{"-slot.recover"}, r.printedOptionsOfExit()...)...).Listening(t)
 	once.AwaitReady(t)
 	r.AwaitDelivery()
 	once.Stop(t)

@@ -1,7 +1,6 @@
 package recovery_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -67,11 +67,7 @@ func (r *rig) runStatementsIn(advice string, server pgserver.Config) {
 	if !strings.Contains(advice, want) {
 		r.t.Fatalf("the error does not advise %s: %s", want, advice)
 	}
-	statements := regexp.MustCompile(`\t(SELECT|UPDATE) .*`).FindAllString(advice, -1)
-	if len(statements) == 0 {
-		r.t.Fatalf("the error advises no statement: %s", advice)
-	}
-	r.Exec(strings.Join(statements, "\n"))
+	r.Exec(printed.SQL(r.t, advice))
 }
 
 func TestAdviceForSlotThatOverlooksTableWithRecovery(t *testing.T) {
@@ -99,7 +95,7 @@ func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
 
 		advice := r.stopAtUndecodableSlot()
 		r.runStatementsIn(advice, server)
-		r.relay = r.Relay(strings.Fields(regexp.MustCompile(`\t-snapshot.*`).FindString(advice))...).Listening(t)
+		r.relay = r.Relay(printed.Words(t, printed.Read(t, advice).All(printed.StartOptions)...)...).Listening(t)
 		r.relay.AwaitReady(t)
 		r.requireComplete()
 	})

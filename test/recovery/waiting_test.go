@@ -1,11 +1,11 @@
 package recovery_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -59,15 +59,11 @@ func (r *rig) writeOnlyToSlot() {
 	r.writeMessage("message", 2)
 }
 
-// printedOptionsOfExit returns the options that a pattern finds in the error with which the relay has exited.
-func (r *rig) printedOptionsOfExit(pattern *regexp.Regexp) []string {
+// printedOptionsOfExit returns the options in the error with which the relay has exited.
+func (r *rig) printedOptionsOfExit() []string {
 	r.t.Helper()
 	message, _ := procs.LineField(r.awaitLog(0, `"exit_code":3`).Text, "error")
-	match := pattern.FindStringSubmatch(message)
-	if match == nil {
-		r.t.Fatalf("no options in %s", message)
-	}
-	return strings.Fields(match[1])
+	return printed.Options(r.t, message)
 }
 
 func TestAdviceForMovedSlotSendsItsWaitingEvents(t *testing.T) {
@@ -85,7 +81,7 @@ func TestAdviceForMovedSlotSendsItsWaitingEvents(t *testing.T) {
 			r.relay = r.Relay()
 			r.relay.MustEnd(t, exitOperator, replacedMessage, "Debezium")
 
-			r.relay = r.Relay(r.printedOptionsOfExit(printedOptions)...).Streaming(t)
+			r.relay = r.Relay(r.printedOptionsOfExit()...).Streaming(t)
 			r.stopRelay()
 			r.relay = r.Relay().Streaming(t)
 			r.requireNewestLast()
@@ -201,20 +197,18 @@ func TestRecoveryOfUnpublishedRowsStopsForDeletedRow(t *testing.T) {
 func (r *rig) keepSlotAsAdvised() (options []string) {
 	r.t.Helper()
 	r.followAdvice(r.awaitLog(0, `"exit_code":3`))
-	options = r.printedOptionsOfExit(printedOptions)
+	options = r.printedOptionsOfExit()
 	r.relay = r.Relay(options...).Streaming(r.t)
 	deployment.DB(r.Server).AwaitConfirmed(r.t, "outbox_relay", r.relay.Done())
 	return options
 }
-
-var printedResend = regexp.MustCompile(`(?m)^\t(outbox-relay .*-resend.*)$`)
 
 // drainAsAdvised sends the events of the slot, and then the rows that an audit finds missing.
 func (r *rig) drainAsAdvised() {
 	r.t.Helper()
 	audit := r.Relay(append(r.keepSlotAsAdvised(), "-table.include.list", "public.outbox", "-verify", "true")...)
 	audit.MustEnd(r.t, exitOperator, "-resend")
-	r.MustShell(printedResend.FindStringSubmatch(audit.Stdout())[1] + " -resend.confirm")
+	r.MustShell(printed.Commands(r.t, audit.Stdout(), printed.Shell) + " -resend.confirm")
 }
 
 // stopAtCheckpoint returns a rig whose stopped relay has a checkpoint and knows the state of its publication.

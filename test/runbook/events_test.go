@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 const (
@@ -82,13 +83,15 @@ func (o *operator) requireNoDuplicatesExcept(keys ...string) {
 	}
 }
 
-// advised returns the indented lines of a message that start with a prefix.
+// advised returns the commands of a message that start with a prefix.
 func advised(t *testing.T, message, prefix string) string {
 	t.Helper()
 	var lines []string
-	for line := range strings.Lines(message) {
-		if strings.HasPrefix(line, "\t"+prefix) {
-			lines = append(lines, strings.TrimSpace(line))
+	for _, step := range printed.Read(t, message).Steps {
+		for _, command := range step.Commands {
+			if strings.HasPrefix(command.Text, prefix) {
+				lines = append(lines, command.Text)
+			}
 		}
 	}
 	if len(lines) == 0 {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -87,10 +87,14 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 			}
 		}
 		if exited && len(advice) == 0 {
-			advice = r.lastAdvice()
+			if advice, err = r.lastAdvice(); err != nil {
+				return err
+			}
 		}
 		if r.plan.mayHalt() && ready && state != nil && len(advice) == 0 {
-			advice = r.switchAdvice(ctx)
+			if advice, err = r.switchAdvice(ctx); err != nil {
+				return err
+			}
 		}
 		if r.plan.mayHalt() && !ready && len(advice) == 0 && !r.listsPartitions.Load() && r.logged(listPartitions) > 0 {
 			advice = []string{listPartitions}
@@ -154,25 +158,35 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 	return repairs, nil
 }
 
-var finalAdvice = regexp.MustCompile(`run:\n\t((?s)UPDATE .*)|drop the slot:\n\t(SELECT .*)`)
+// firstStatements returns the SQL of the first step that has commands, or "".
+func firstStatements(text string) (string, error) {
+	message, err := printed.Parse(text)
+	step, _ := message.Choose("")
+	return strings.Join(step.All(printed.Statement), "\n"), err
+}
 
 // lastAdvice returns the statement in the final error of a relay that has exited, if there is one.
-func (r *round) lastAdvice() []string {
+func (r *round) lastAdvice() ([]string, error) {
 	for _, one := range r.relays() {
 		if one.current().Running() {
 			continue
 		}
 		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
-		if sql := finalAdvice.FindStringSubmatch(text); sql != nil {
+		sql, err := firstStatements(text)
+		if err != nil {
+			return nil, err
+		}
+		// -check prints the other repairs for as long as they are due.
+		if strings.HasPrefix(sql, "UPDATE ") || strings.HasPrefix(sql, "SELECT pg_drop_replication_slot(") {
 			r.note("exit: %s", text)
-			return []string{sql[1] + sql[2]}
+			return []string{sql}, nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // switchAdvice returns the statement for which a mode switch waits, unless the operator has run it already.
-func (r *round) switchAdvice(ctx context.Context) []string {
+func (r *round) switchAdvice(ctx context.Context) ([]string, error) {
 	for _, one := range r.relays() {
 		addr, err := one.current().WaitAddr(ctx)
 		if err != nil {
@@ -184,13 +198,16 @@ func (r *round) switchAdvice(ctx context.Context) []string {
 		if _, body, err := procs.Get(ctx, addr, "/status"); err != nil || json.Unmarshal(body, &status) != nil {
 			continue
 		}
-		_, sql, found := strings.Cut(status.Switch.Blocked, "run:\n\t")
-		if found && !slices.ContainsFunc(r.followed, func(repair string) bool { return strings.Contains(sql, repair) }) {
+		sql, err := firstStatements(status.Switch.Blocked)
+		if err != nil {
+			return nil, err
+		}
+		if sql != "" && !slices.ContainsFunc(r.followed, func(repair string) bool { return strings.Contains(sql, repair) }) {
 			r.note("/status: %s", status.Switch.Blocked)
-			return []string{sql}
+			return []string{sql}, nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // listPartitions is the advice for rows that were published under the name of their partition.

@@ -1,10 +1,10 @@
 package tenants_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -63,9 +63,7 @@ func TestLockDoesNotHideDeletedEventsFromARecovery(t *testing.T) {
 	line, err := r.relay.WaitLog(r.Context(), 0, procs.Contains("could miss events"))
 	r.must(err)
 	message, _ := procs.LineField(line.Text, "error")
-	_, remedy, _ := strings.Cut(message, "run:\n")
-	statement, _, _ := strings.Cut(remedy, "\nthen start the relay")
-	r.Exec(statement + `DELETE FROM audit.ledger WHERE key = 't1' AND body ->> 'version' = '3'`)
+	r.Exec(printed.SQL(t, message) + `DELETE FROM audit.ledger WHERE key = 't1' AND body ->> 'version' = '3'`)
 	r.restart()
 	r.write("t1")
 	r.must(r.judge().AtLeastOnce())

@@ -19,7 +19,7 @@ import (
 // A step that prevents a loss precedes the step that it guards. Rare cases and prevention belong in the linked section.
 // All texts are sentences without their final punctuation. An error that wraps a procedure must not append to its text.
 type Procedure struct {
-	Cause        error    // in one line
+	Cause        error    // what happened
 	Details      []string // what the reader must know before the first step, one line each
 	Steps        []Step
 	Alternatives []Step // to the steps, or to each other; one that can lose events comes last

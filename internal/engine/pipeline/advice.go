@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pglogrepl"
 
@@ -45,27 +46,54 @@ func (o Origin) position(at pglogrepl.LSN) string {
 func (o Origin) Rejected(record *kafka.RecordError) error {
 	record.Polled = o.Polled
 	m := record.Message
-	advice := o.eventAdvice(Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
-	return Fatal(replication.Human.Problem("record", "%w%s", record, advice))
+	correction := correctOption()
+	if record.Hint != "" {
+		hint := strings.Split(record.Hint, ":\n\t") // a command may follow
+		correction = repair.Do("To send it at the next start: "+hint[0], hint[1:]...)
+	}
+	choices := o.eventChoices(Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
+	return stopAtEvent("record", withoutHint{record}, correction, choices)
 }
 
-// eventAdvice lists the remedies for an event that cannot be sent.
-func (o Origin) eventAdvice(at Place, id []byte, canDeadLetter bool) string {
-	advice := "\nIf an option or a setting of Kafka is the cause, correct it and restart; the event is kept."
+// withoutHint prints a rejected record whose hint has a line of its own.
+type withoutHint struct{ record *kafka.RecordError }
+
+func (w withoutHint) Error() string {
+	record := *w.record
+	record.Hint = ""
+	return record.Error()
+}
+
+func (w withoutHint) Unwrap() error { return w.record }
+
+func correctOption() repair.Step {
+	return repair.Do("If an option is the cause, correct it and restart")
+}
+
+// stopAtEvent returns the fatal error for an event that cannot be sent. The correction would deliver it, and the choices would not.
+func stopAtEvent(reason string, cause error, correction repair.Step, choices []repair.Step) error {
+	return Fatal(replication.Human.Problem(reason, "%w", &repair.Procedure{
+		Cause:        cause,
+		Details:      []string{"Nothing is lost: the event is kept, and later events wait for it. Choose one of these remedies"},
+		Alternatives: append([]repair.Step{correction}, choices...),
+		Link:         "docs/incidents.md#an-event-cannot-be-sent",
+	}))
+}
+
+// eventChoices lists the ways to continue without an event.
+func (o Origin) eventChoices(at Place, id []byte, canDeadLetter bool) (choices []repair.Step) {
 	if canDeadLetter {
+		text := "To send such events to a dead-letter topic, from which one can be resent only while its row exists, restart with"
 		if o.Receipts {
-			advice += "\nAdding a dead-letter topic now duplicates the events that precede this one in its transaction, despite " + repair.Option("transactional.id") + "."
+			text = "Adding a dead-letter topic now duplicates the events that precede this one in its transaction, despite " +
+				repair.Option("transactional.id") + ". " + text
 		}
-		advice += "\nTo send such events to a dead-letter topic, restart with:\n\t" +
-			repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String() +
-			"\nA dead letter can be resent only while its row exists."
+		choices = append(choices, repair.Do(text, repair.With("errors.tolerance", "all").With("errors.deadletterqueue.topic.name", "TOPIC").String()))
 	}
 	if options := o.skipOptions(at, id); len(options) > 0 {
-		advice += "\nTo skip this event, so that it is never sent, restart once with:\n\t" + options.String()
-	} else {
-		advice += "\nTo skip this event, exclude its row in the condition of " + repair.Option("snapshot.where") + " or -resend."
+		return append(choices, repair.Do("To skip this event, so that it is never sent, restart once with", options.String()))
 	}
-	return advice + "\nSee docs/incidents.md."
+	return append(choices, repair.Do("To skip this event, exclude its row in the condition of "+repair.Option("snapshot.where")+" or -resend"))
 }
 
 // maxSuggestedID is the length in bytes of the longest id that skipOptions suggests.
@@ -90,14 +118,46 @@ func (o Origin) skipOptions(at Place, id []byte) repair.Options {
 
 // olderRowAdvice is the remedy for a row in the WAL that does not fit the options, although its table does. The other
 // remedies can lose a value or an event, so they are only in the manual, with their conditions.
-const olderRowAdvice = ". Restart with the options from before the column change until these rows are relayed; the events remain in the slot. " +
-	"If those options do not fit, or would omit a new field from later rows, see docs/outbox-table.md#older-rows-that-do-not-fit"
+func olderRowAdvice(cause error) *repair.Procedure {
+	return &repair.Procedure{
+		Cause:   cause,
+		Details: []string{eventsRemain},
+		Steps: []repair.Step{
+			repair.Do("If the earlier options do not fit, or would omit a new field from later rows, follow the link instead"),
+			repair.Do("Restart with the options from before the column change until these rows are relayed"),
+			repair.Do("Restart with the current options"),
+		},
+		Link: "docs/outbox-table.md#older-rows-that-do-not-fit",
+	}
+}
+
+const eventsRemain = "Nothing is lost: the events remain in the slot"
 
 // wrongOptionsAdvice is the remedy for options that fit neither a row in the WAL nor its table.
-func wrongOptionsAdvice(mismatch error) string {
+func wrongOptionsAdvice(mismatch error) *repair.Procedure {
+	fix := "Change that option or set it to an empty value, and restart"
 	var required interface{ RequiredColumnMissing() }
 	if errors.As(mismatch, &required) || errors.As(mismatch, new(*router.AdditionalMissingError)) {
-		return ". Correct those options or the table, and restart; the events remain in the slot"
+		fix = "Correct those options or the table, and restart"
 	}
-	return ". Change that option or set it to an empty value, and restart; the events remain in the slot"
+	return &repair.Procedure{
+		Cause:   mismatch,
+		Details: []string{eventsRemain},
+		Steps:   []repair.Step{repair.Do(fix)},
+		Link:    "docs/outbox-table.md#changing-columns",
+	}
+}
+
+// unlistedOutboxAdvice lists the remedies for the rows of an unlisted table that may be an outbox.
+func unlistedOutboxAdvice(cause error) error {
+	return &repair.Procedure{
+		Cause:   cause,
+		Details: []string{eventsRemain},
+		Alternatives: []repair.Step{
+			repair.Do("If it is an outbox or a partition of one, add it to table.include.list, and restart"),
+			repair.Do("Otherwise remove it from the publication or, if something else reads it there, skip its rows by restarting with",
+				repair.With("table.unnamed.handling.mode", string(UnlistedWarn)).String()),
+		},
+		Link: "docs/incidents.md#an-unlisted-table",
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // insertUnroutable inserts a row without an aggregate type at position 551.
@@ -18,10 +19,15 @@ func (f *fixture) insertUnroutable(t *testing.T, id string) error {
 	return f.Insert(f.table, values)
 }
 
-func skipAdvice(err error) string {
-	_, flags, _ := strings.Cut(fmt.Sprint(err), "restart once with:\n\t")
-	flags, _, _ = strings.Cut(flags, "\n")
-	return flags
+func skipAdvice(t *testing.T, err error) string {
+	t.Helper()
+	return printed.Choice(t, fmt.Sprint(err), "To skip this event")
+}
+
+func TestMessageForUnroutableRow(t *testing.T) {
+	t.Parallel()
+	err := newFixture(t, pipeline.Origin{Slot: "s"}, pipeline.Options{}).insertUnroutable(t, "order-17")
+	printed.Golden(t, "event-unroutable", fmt.Sprint(err))
 }
 
 func TestSkipAdviceOmitsIDsThatNeedQuoting(t *testing.T) {
@@ -32,7 +38,7 @@ func TestSkipAdviceOmitsIDsThatNeedQuoting(t *testing.T) {
 			want += " -skip.id order-17"
 		}
 		err := newFixture(t, pipeline.Origin{Slot: "s"}, pipeline.Options{}).insertUnroutable(t, id)
-		if got := skipAdvice(err); got != want || strings.Contains(err.Error(), "\x1b") {
+		if got := skipAdvice(t, err); got != want || strings.Contains(err.Error(), "\x1b") {
 			t.Errorf("id %q: got %q, want the advice %q", id, err, want)
 		}
 	}
@@ -49,7 +55,7 @@ func TestPollingAdviceUsesPositions(t *testing.T) {
 	if !strings.Contains(rejected, "position 551") || strings.Contains(rejected, "0/227") {
 		t.Errorf("got %s, want a position and no LSN", rejected)
 	}
-	words := strings.Fields(skipAdvice(err))
+	words := strings.Fields(skipAdvice(t, err))
 	place, err := pipeline.ParsePlace(strings.Trim(words[1], "'"))
 	must(t, err)
 	f := newFixture(t, polled, pipeline.Options{Errors: pipeline.Errors{Skip: pipeline.Skip{Place: place, ID: words[3]}}})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -32,7 +31,7 @@ func (h *Handler) reject(kind failure, err error) error {
 	causedByEvent := kind != rowFailure || errors.As(err, new(*router.RowError))
 	if discarded := h.event.checkComplete(); discarded != nil {
 		causedByEvent = false // a dead letter must hold the whole event
-		err = fmt.Errorf("%w. The event exceeds %s, so it cannot be dead-lettered either; "+
+		err = fmt.Errorf("%w.\nThe event exceeds %s, so it cannot be dead-lettered either; "+
 			"to send it, raise %s (at most 128M), %s and the memory limit",
 			err, repair.Option("max.row.size"), repair.Option("max.row.size"), repair.Option("max.request.size"))
 	}
@@ -45,8 +44,8 @@ func (h *Handler) reject(kind failure, err error) error {
 	if h.inSnapshot() {
 		at = Place{}
 	}
-	advice := h.feed.eventAdvice(at, h.event.id(), causedByEvent)
-	return Fatal(replication.Human.Problem(kind.reason, "%s cannot be relayed: %w%s", h.describeEvent(), err, advice))
+	cause := fmt.Errorf("%s cannot be relayed: %w", h.describeEvent(), err)
+	return stopAtEvent(kind.reason, cause, correctOption(), h.feed.eventChoices(at, h.event.id(), causedByEvent))
 }
 
 // checkComplete returns an error if a value of the event was discarded for its size.

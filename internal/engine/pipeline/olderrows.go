@@ -25,7 +25,7 @@ func (h *Handler) bindOlder(rel *schema.Relation, isChild bool, mismatch error) 
 	}
 	current := h.catalog.definition(rel.OID)
 	if current.Whole == nil || h.cfg.Routable(current.Whole) != nil {
-		return nil, stopAtColumns(mismatch, wrongOptionsAdvice(mismatch))
+		return nil, stopAtColumns(wrongOptionsAdvice(mismatch))
 	}
 	if renamed := h.withCurrentNames(rel, &current, isChild); renamed != nil && h.cfg.Routable(current.Relation) == nil {
 		if err := h.feed.Describe(renamed); err != nil { // constraints and defaults are found by name
@@ -42,11 +42,11 @@ func (h *Handler) bindOlder(rel *schema.Relation, isChild bool, mismatch error) 
 			return t, nil
 		}
 	}
-	return nil, stopAtColumns(h.blameRow(rel, current.Whole, mismatch), olderRowAdvice)
+	return nil, stopAtColumns(olderRowAdvice(h.blameRow(rel, current.Whole, mismatch)))
 }
 
-func stopAtColumns(cause error, advice string) error {
-	return Fatal(replication.Configuration.Problem(repair.ReasonTableColumns, "%w%s", cause, advice))
+func stopAtColumns(advice *repair.Procedure) error {
+	return Fatal(replication.Configuration.Problem(repair.ReasonTableColumns, "%w", advice))
 }
 
 // blameRow replaces the router's error, which would say that the table lacks a column that it has.

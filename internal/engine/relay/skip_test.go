@@ -2,23 +2,20 @@ package relay_test
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // wayOut are the options that a stop names, as a shell understands them.
 func wayOut(t *testing.T, err error) []string {
 	t.Helper()
-	_, options, _ := strings.Cut(err.Error(), "restart once with:\n\t")
-	options, _, _ = strings.Cut(options, "\n")
-	out, failed := exec.Command("sh", "-c", `printf '%s\n' `+options).Output()
-	words := strings.Split(strings.TrimSpace(string(out)), "\n")
-	if failed != nil || len(words) != 2 || words[0] != "-skip.lsn" {
-		t.Fatalf("no way out in %v (%v)", err, failed)
+	words := printed.Words(t, printed.Choice(t, err.Error(), "To skip this event"))
+	if len(words) != 2 || words[0] != "-skip.lsn" {
+		t.Fatalf("no way out in %v", err)
 	}
 	return words
 }

@@ -21,17 +21,24 @@ func (s *Settings) explainRename(ctx context.Context, conn *pgx.Conn, t *Tables,
 	return err
 }
 
-// completeAdvice extends an error that ends in a statement to advance the slot. With a progress row,
+// completeAdvice adds the steps that follow a statement to advance the slot. With a progress row,
 // the next start would take that for the work of another program.
 func (s *stream) completeAdvice(err error) error {
 	var advances interface{ AdvisesAdvancingSlot() }
+	restart := repair.Do("Start the relay, and have the application write the skipped events again")
 	switch cfg := &s.settings.Replication; {
-	case s.progress == nil || !errors.As(err, &advances):
+	case !errors.As(err, &advances):
 		return err
+	case s.progress == nil:
+		return repair.Continue(err, restart)
 	case s.settings.Recover:
-		return fmt.Errorf("%w\nSlot recovery then sends that transaction's events from the table, except those whose rows were deleted: "+
-			"the application must write those again once the relay streams. If a row cannot be read there either, delete it", err)
+		return repair.Continue(err,
+			repair.Do(repair.StopWriters),
+			repair.Do("Start the relay. Slot recovery then sends that transaction's events from the table. If a row cannot be read there either, delete it"),
+			repair.Do(`Wait until the relay logs "mode changed"`),
+			repair.Do(repair.StartWriters+". "+repair.WriteAgain))
 	default:
-		return fmt.Errorf("%w\n\t%s;", err, progress.Store{Table: cfg.Progress, Relay: cfg.Slot}.ForgetLimitSQL())
+		store := progress.Store{Table: cfg.Progress, Relay: cfg.Slot}
+		return repair.Continue(err, repair.Run("To accept the moved slot", store.ForgetLimitSQL()), restart)
 	}
 }

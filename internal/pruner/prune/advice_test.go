@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // paste runs a script in psql, as an administrator who owns the tables and is no superuser. A test can call it once.
@@ -27,11 +28,6 @@ func (r *rig) paste(script string) {
 	}
 }
 
-func printedSQL(err error) string {
-	_, sql, _ := strings.Cut(err.Error(), "run:\n")
-	return sql
-}
-
 func TestRemedyForInvalidStateKeepsUndeliveredRows(t *testing.T) {
 	t.Parallel()
 	r := keyedRig(t, "polling")
@@ -39,7 +35,7 @@ func TestRemedyForInvalidStateKeepsUndeliveredRows(t *testing.T) {
 	r.exec(`UPDATE outbox_pruner SET state = '[]'; UPDATE outbox_relay SET done = 0`)
 	err := r.pass()
 	r.refused(err, replication.Human, "is invalid")
-	r.paste(printedSQL(err))
+	r.paste(printed.SQL(t, err.Error()))
 	r.refusedLate()
 	r.want("1 2")
 	r.exec(`UPDATE outbox_relay SET done = 2`)
@@ -87,17 +83,17 @@ func TestRemedyForWraparoundKeepsDeadLettersAndUndeliveredRows(t *testing.T) {
 
 	err := r.pass()
 	r.refused(err, replication.Human, "2^31", "-resend dead-letters")
-	if printedSQL(err) != "" {
+	if len(printed.Read(t, err.Error()).All(printed.Statement)) > 0 {
 		t.Errorf("the error offers SQL despite an open dead letter: %v", err)
 	}
 	r.exec(`UPDATE outbox_relay SET state = state - 'dead'`)
 	err = r.pass()
 	r.refused(err, replication.Human, "2^31", "-verify")
-	r.paste(printedSQL(err))
+	r.paste(printed.SQL(t, err.Error()))
 	r.want("4")
 
 	r.exec(`UPDATE outbox_relay SET done = 4`)
-	r.exec(printedSQL(err))
+	r.exec(printed.SQL(t, err.Error()))
 	if err := r.pass(); err != nil {
 		t.Error(err)
 	}

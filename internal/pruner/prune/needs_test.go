@@ -6,6 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // noInheritRole lets the pruner change partitions only by switching to an owner that cannot read the progress table.
@@ -36,8 +37,7 @@ func TestOwnerThatMustReadProgressGetsARepair(t *testing.T) {
 	r.writeKeys("a b c")
 	err := r.pass(asRole, drop)
 	r.refused(err, replication.Configuration, "GRANT SELECT")
-	parts := strings.Split(err.Error(), "run:")
-	r.exec(parts[len(parts)-1])
+	r.exec(printed.SQL(t, err.Error()))
 	r.mustPass(asRole, drop)
 	r.want("")
 }

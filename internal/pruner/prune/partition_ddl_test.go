@@ -1,13 +1,13 @@
 package prune_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // propertiesSQL describes a partition without its name.
@@ -110,7 +110,6 @@ func TestInterruptedDetachIsNamed(t *testing.T) {
 	stop()
 	r.refused(err, replication.Human, "CONCURRENTLY has not finished", "FINALIZE")
 	r.wantPartitions("0")
-	_, repair, _ := strings.Cut(err.Error(), "run:")
-	r.exec(repair)
+	r.exec(printed.SQL(t, err.Error()))
 	r.mustPass(drop)
 }

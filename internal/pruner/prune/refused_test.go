@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // TestRefused brings the pruner into states in which nothing is proven of new rows. It says why, and keeps even what was proven before.
@@ -134,7 +135,7 @@ func TestAdvice(t *testing.T) {
 			if err == nil {
 				t.Fatalf("the pass succeeded\n%s", r.log)
 			}
-			_, advice, _ := strings.Cut(err.Error(), "run:")
+			advice := printed.SQL(t, err.Error())
 			if !strings.Contains(advice, tt.want) {
 				t.Fatalf("%v\nis to end with SQL that has %q", err, tt.want)
 			}

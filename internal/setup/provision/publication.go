@@ -26,12 +26,10 @@ func (p *planner) publish(step *Step, t *table) bool {
 	name := p.Script.Publication
 	switch {
 	case p.publication.NeedsIdentity && !t.HasIdentity:
-		p.needsOperator(repair.ForEveryReader(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
-			"give it a primary key, or publish only inserts, and %s again", t, name, repair.RunSetup())), repair.PublishOnlyInserts(name))
+		p.needsOtherPublication(fmt.Errorf("%s has no replica identity, so its updates and deletes would fail in publication %s; "+
+			"give it a primary key, or publish only inserts as follows", t, name), repair.PublishOnlyInserts(name))
 	case t.partitioned() && !p.publication.ViaRoot:
-		p.needsOperator(repair.ForEveryReader(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions; change that, and %s again",
-			name, t, repair.RunSetup())),
-			repair.PublishViaRoot(name))
+		p.needsOtherPublication(fmt.Errorf("publication %s would send the rows of %s under the names of its partitions", name, t), repair.PublishViaRoot(name))
 	default:
 		var entries []string
 		for _, member := range t.unpublished {
@@ -43,6 +41,17 @@ func (p *planner) publish(step *Step, t *table) bool {
 		return true
 	}
 	return false
+}
+
+// needsOtherPublication leaves a change of the publication's settings to the operator.
+func (p *planner) needsOtherPublication(cause error, statement string) {
+	p.addProblem(fixAndRepeat(cause, repair.AlterPublication(statement), repair.OwnPublicationPage))
+}
+
+// fixAndRepeat is the procedure for a problem that the operator must fix before the setup can continue.
+func fixAndRepeat(cause error, fix repair.Step, link string) error {
+	procedure := repair.Procedure{Cause: cause, Steps: []repair.Step{fix, repair.Do("To finish, " + repair.RunSetup() + " again")}, Link: link}
+	return procedure.Problem()
 }
 
 func (p *planner) mayPublish(t *table) bool {
@@ -63,9 +72,15 @@ func (p *planner) checkSlotHasPublication() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one. "+
-		"To take the slot over, set %s to the one that it was read through. If that was dropped, or the slot is another program's, "+
-		"see docs/design/setup.md#a-slot-without-its-publication", p.Script.Name, p.Script.Publication, repair.Option("publication.name"))
+	return &repair.Procedure{
+		Cause: fmt.Errorf("replication slot %q exists without publication %q, and cannot be read through a new one", p.Script.Name, p.Script.Publication),
+		Alternatives: []repair.Step{
+			repair.Do("To take the slot over, set " + repair.Option("publication.name") + " to the one that it was read through"),
+			repair.Do("If the slot is another program's, choose another " + repair.Option("slot.name")),
+			repair.Do("If the relay's publication was dropped, stop writers that delete their rows, and follow the link"),
+		},
+		Link: "docs/design/setup.md#a-slot-without-its-publication",
+	}
 }
 
 // planPublication comes after the progress rows: a setup that had created

@@ -1,0 +1,97 @@
+package start
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
+)
+
+func incidents() map[string]change {
+	numbered := all(reads, func(w *world) { w.numbered = true })
+	onlyMessages := func(w *world) { w.Config.Tables.None, w.Facts.Tables = true, nil }
+	shardAt := func(at LSN) change {
+		return func(w *world) { w.shards.slots = map[string]*Slot{"s_0_of_2": {ConfirmedFlushLSN: at}} }
+	}
+	return map[string]change{
+		"slot-missing":                       all(numbered, noSlot, had),
+		"slot-missing-unreadable-table":      all(noSlot, had),
+		"slot-missing-row-security":          all(numbered, noSlot, had, table(func(t *Table) { t.rowSecurity = true })),
+		"slot-missing-only-messages":         all(onlyMessages, noSlot, had),
+		"maybe-first-start":                  all(numbered, noSlot),
+		"maybe-first-start-with-snapshot":    all(numbered, noSlot, mode(Initial)),
+		"maybe-first-start-only-messages":    all(onlyMessages, noSlot),
+		"slot-invalidated":                   all(numbered, lost),
+		"slot-invalidated-before-checkpoint": all(numbered, lost, func(w *world) { w.Recover = true }),
+		"slot-ahead":                         all(numbered, ahead),
+		"slot-moved":                         all(numbered, moved),
+		"slot-read-by-another-program":       all(moved, held),
+		"slot-without-position":              slot(func(s *Slot) { s.ConfirmedFlushLSN = 0 }),
+		"no-free-slot":                       all(fresh, func(w *world) { w.Slots.Used = 10 }),
+		"wal-level":                          func(w *world) { w.Settings["wal_level"] = "replica" },
+		"snapshot-unfinished":                marker,
+		"marker-of-another-program":          all(markerAt(70), func(w *world) { w.record.Writable = true }),
+		"publication-missing":                noPublication,
+		"publication-without-inserts":        func(w *world) { w.Facts.Publication.Inserts = false },
+		"publication-row-filter":             table(func(t *Table) { t.Filter = "(id > 0)" }),
+		"publication-column-list":            table(hidden),
+		"publication-of-partitions":          table(partitioned),
+		"table-unpublished":                  table(unpublished),
+		"table-unpublished-without-identity": all(table(unpublished), func(w *world) {
+			w.Facts.Tables[0].Identity, w.Facts.Publication.needsIdentity = false, true
+		}),
+		"table-unlogged": table(func(t *Table) { t.Kind = "u" }),
+		"unsharding-1":   all(shardAt(40), noSlot),
+		"unsharding-2":   shardAt(40),
+		"unsharding-3":   shardAt(60),
+	}
+}
+
+func TestIncidentMessages(t *testing.T) {
+	t.Parallel()
+	for name, provoke := range incidents() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := running()
+			w.Progress = replication.Name{Schema: "public", Table: "outbox_relay"}
+			provoke(w)
+			problems := Decide(&w.Config, &w.Facts, &w.Memory).Problems
+			if len(problems) == 0 {
+				t.Fatal("no problem is reported")
+			}
+			printed.Golden(t, name, problems[0].Err.Error())
+			if remedy, found := errors.AsType[*replication.Remedy](problems[0].Err); found {
+				requireWholeRemedy(t, remedy)
+			}
+		})
+	}
+}
+
+func TestMessageForUnpublishedShards(t *testing.T) {
+	t.Parallel()
+	w := running()
+	w.Shard.Count = 2
+	j := &judge{cfg: &w.Config, Facts: &w.Facts}
+	printed.Golden(t, "shards-unpublished", j.unpublishedShards([]string{`CREATE PUBLICATION "p_0_of_2"`}).Error())
+}
+
+// requireWholeRemedy requires that a program which prints the fields gets every step in order, and no alternative as its repair.
+func requireWholeRemedy(t *testing.T, remedy *replication.Remedy) {
+	t.Helper()
+	message := printed.Read(t, remedy.Error())
+	rest := strings.ToLower(remedy.Err.Error() + "\n" + remedy.Then)
+	for _, step := range append(message.Steps, message.Alternatives...) {
+		var found bool
+		if _, rest, found = strings.Cut(rest, strings.ToLower(strings.TrimRight(step.Text, ".:"))); !found {
+			t.Fatalf("%q is missing or too early in the fields", step.Text)
+		}
+	}
+	if got, want := strings.Join(remedy.SQL, ";"), strings.Join(message.All(printed.Statement), ""); got != strings.TrimSuffix(want, ";") {
+		t.Errorf("SQL is %q, but the steps have %q", got, want)
+	}
+	if want := strings.Join(message.All(printed.StartOptions), " "); remedy.Start != want {
+		t.Errorf("Start is %q, but the steps have %q", remedy.Start, want)
+	}
+}
