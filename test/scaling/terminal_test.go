@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -65,7 +66,9 @@ func (r *relay) requirePruning(table string) {
 	oldestSQL := `SELECT coalesce(min(position), 0)::text FROM ` + table
 	oldest := r.db.query(oldestSQL)
 	wait.Until(t, proctest.Patience, "the pruner deletes from "+table, func(context.Context) error {
-		r.terminal().run("outbox-pruner -config outbox.conf -once")
+		if log := r.terminal().run("outbox-pruner -config outbox.conf -once"); strings.Contains(log, "pruner.slot.name") {
+			t.Fatal("the pruner advises listing a relay that does not read its tables")
+		}
 		if r.db.query(oldestSQL) == oldest {
 			return fmt.Errorf("position %s remains", oldest)
 		}

@@ -15,10 +15,11 @@ import (
 type Unlisted struct {
 	slots        map[string]*Slot
 	publications map[replication.Name][]string // that publish inserts, by table
+	rows         ProgressRows                  // of the slots that belong to relays
 }
 
 // ReadUnlisted finds the slots that are not in listed.
-func ReadUnlisted(ctx context.Context, conn *pgx.Conn, listed []string) (*Unlisted, error) {
+func ReadUnlisted(ctx context.Context, conn *pgx.Conn, progress Progress, listed []string) (*Unlisted, error) {
 	ignored := slices.Clone(listed)
 	for _, name := range listed {
 		ignored = append(ignored, start.MarkerName(name))
@@ -43,22 +44,39 @@ func ReadUnlisted(ctx context.Context, conn *pgx.Conn, listed []string) (*Unlist
 	if err != nil {
 		return nil, fmt.Errorf("list the published tables: %w", err)
 	}
+	if u.rows, err = progress.Load(ctx, conn, names); err != nil {
+		return nil, err
+	}
 	u.slots, err = Slots(ctx, conn, names)
 	return u, err
 }
 
 // Streaming returns the slots that may stream a table. A slot's publications are visible only while
-// it is active, and only with pg_read_all_stats. A slot whose publications are unknown is included.
-func (u *Unlisted) Streaming(layout *Layout) (names []string) {
+// it is active, and only with pg_read_all_stats. A slot whose publications are unknown is included,
+// unless its progress rows show that it reads only other tables.
+func (u *Unlisted) Streaming(layout *Layout, readers []Reader) (names []string) {
 	publications := slices.Clone(u.publications[layout.name])
 	for _, leaf := range layout.leafNames {
 		publications = append(publications, u.publications[leaf]...)
 	}
 	for name, slot := range u.slots {
+		if slot.query == "" && u.readsOnlyOthers(name, readers) {
+			continue
+		}
 		if slices.ContainsFunc(publications, slot.mayRead) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	return names
+}
+
+// readsOnlyOthers reports a relay that records positions, and so has a row for each of its tables, but is not among a table's readers.
+func (u *Unlisted) readsOnlyOthers(relay string, readers []Reader) bool {
+	for _, row := range u.rows[relay] {
+		if IsCurrent(row) {
+			return !slices.ContainsFunc(readers, func(r Reader) bool { return r.Relay == relay })
+		}
+	}
+	return false
 }

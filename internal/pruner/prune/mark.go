@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
@@ -84,15 +83,6 @@ func (r *round) collectEvidence(ctx context.Context) error {
 		}
 		return s.table.CheckPositions(s.conn.Config().User)
 	})
-	unlisted, err := query(ctx, &r.session, func(ctx context.Context, conn *pgx.Conn) (*catalog.Unlisted, error) {
-		return catalog.ReadUnlisted(ctx, conn, r.cfg.names())
-	})
-	if err != nil {
-		return err
-	}
-	for _, s := range r.outboxes() {
-		s.unlistedSlots = unlisted.Streaming(s.layout)
-	}
 	return nil
 }
 

@@ -35,8 +35,8 @@ type undecidedReader struct {
 	cause error
 }
 
-// findReaders gives each pass the progress rows of all relays. It must follow the mark: a relay that
-// is set up later starts above the rows of the mark.
+// findReaders gives each pass the progress rows of all relays, and the unlisted slots. It must follow the mark: a relay
+// that is set up later starts above the rows of the mark.
 func (r *round) findReaders(ctx context.Context) error {
 	var tables []*catalog.Table
 	for _, s := range r.outboxes() {
@@ -51,8 +51,15 @@ func (r *round) findReaders(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	unlisted, err := query(ctx, &r.session, func(ctx context.Context, conn *pgx.Conn) (*catalog.Unlisted, error) {
+		return catalog.ReadUnlisted(ctx, conn, r.cfg.Progress, r.cfg.names())
+	})
+	if err != nil {
+		return err
+	}
 	for _, s := range r.outboxes() {
 		s.readers = readers[s.table.OID]
+		s.unlistedSlots = unlisted.Streaming(s.layout, s.readers)
 	}
 	if err := r.warnAboutUnrelayed(ctx); err != nil {
 		return err
