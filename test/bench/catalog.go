@@ -245,9 +245,9 @@ func catalog() []comparison {
 
 		{section: bulkJob, size: normal, title: "bulk job", run: measureBulkJob},
 
-		scaledOut("separate servers", layout{servers: mostRelays, tables: 1, rows: 200_000, needs: forRecovery},
+		scaledOut("separate servers", layout{servers: mostRelays, tables: 1, rows: 100_000, needs: forRecovery},
 			relative(relaysName(mostRelays), relaysName(1), combinedCPU, 1.2)),
-		scaledOut("split tables, streaming", layout{servers: 1, tables: mostRelays, rows: 400_000, needs: forRecovery}),
+		scaledOut("split tables, streaming", layout{servers: 1, tables: mostRelays, rows: 200_000, needs: forRecovery}),
 		scaledOut("split tables, polling", layout{servers: 1, tables: mostRelays, rows: 400_000, needs: forPolling}),
 	}
 }

@@ -82,7 +82,7 @@ func (l *lab) warmUps(t trial) []contender {
 		return nil
 	}
 	if !l.warm {
-		t.warmUps, l.warm = brokerWarmUps, true
+		t.warmUps, l.warm = max(t.warmUps, brokerWarmUps), true
 	}
 	var list []contender
 	for range t.warmUps {

@@ -76,7 +76,8 @@ func (l *lab) scaleOut(ctx context.Context, lay layout, reps repetitions) (b *bo
 		}
 		all = append(all, db)
 	}
-	plan := trial{repetitions: reps, rows: lay.rows, warmUps: 1}
+	// A broker that is still compiling would make the first run, that of one relay, look expensive. A warm-up reads only one server.
+	plan := trial{repetitions: reps, rows: lay.rows, warmUps: 2*lay.servers - 1}
 	counts := map[string]int{}
 	for _, n := range relayCounts {
 		counts[relaysName(n)] = n
