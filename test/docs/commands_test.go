@@ -32,6 +32,7 @@ var files = map[string]string{
 		"value.converter=org.apache.kafka.connect.storage.StringConverter\n",
 	"outbox-relay.conf":  "bootstrap.servers=kafka:9092\n",
 	"outbox-pruner.conf": "slot.name=outbox_relay\n",
+	"second.conf":        "slot.name=second\n",
 	"outbox.conf":        "retention=7d\nerrors.tolerance=all\nerrors.deadletterqueue.topic.name=dead\n",
 }
 

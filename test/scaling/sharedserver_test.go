@@ -1,8 +1,6 @@
 package scaling_test
 
-import (
-	"testing"
-)
+import "testing"
 
 // An operator pastes the manual's commands for a second database, and forgets to change the slot's name.
 func TestCommandsLeaveTheSlotOfAnotherDatabaseAlone(t *testing.T) {

@@ -107,6 +107,16 @@ func TestTableReturnsBeforeTheFirstRelayHasRestarted(t *testing.T) {
 	must(t, f.judge().ExactlyOnce())
 }
 
+func TestTableMovesAfterAPrematureSetup(t *testing.T) {
+	inEveryProfile(t, func(t *testing.T, f *fleet) {
+		first, second := beforeSplit(f)
+		first.another(secondName, first.db, movingTable).setUp()
+		handOver(first, second)
+		resume(f, first, second)
+		must(t, f.judge().ExactlyOnce())
+	})
+}
+
 // A relay that once had slot recovery keeps a progress row for each table, but their positions are out of date.
 func TestTableMovesAfterSlotRecoveryWasTurnedOff(t *testing.T) {
 	t.Parallel()
