@@ -37,10 +37,10 @@ const addRowSQL = `-- The rows of a table that joins a streaming relay may still
 -- If that slot may have been lost since the last checkpoint, the relay recovers the whole table.
 WITH relay AS (SELECT ` + currentModeSQL + ` AS mode,
     EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh) AS started,
-    EXISTS (SELECT FROM $progress p WHERE name = $name AND outbox <> $table AND mode = 'replication' AND checkpoint_at IS NOT NULL
+    EXISTS (SELECT FROM $progress WHERE name = $name AND outbox <> $table AND mode = 'replication' AND checkpoint_at IS NOT NULL)
         AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = $name
             AND NOT ` + dbstate.SlotInvalidatedSQL + `
-            AND restart_lsn < greatest(p.slot_seen, p.filter_until))) AS unproven),
+            AND restart_lsn < (SELECT max(greatest(slot_seen, filter_until)) FROM $progress WHERE $slot_rows)) AS unproven),
 replaced AS (DELETE FROM $progress WHERE name = $name AND outbox = $table RETURNING 1)
 INSERT INTO $progress (name, outbox, mode, fresh, done, start_position, state)
     SELECT $name, $table, mode, NOT unproven, done, CASE WHEN unproven THEN 0 WHEN $first THEN done END,
@@ -55,7 +55,8 @@ func (s Store) AddRowSQL(row NewRow) string {
 	if s.Recover {
 		mode = "CASE WHEN " + row.First + " THEN 'polling' ELSE 'replication' END"
 	}
-	return s.script(addRowSQL, "$table", row.Table, "$done", row.Done, "$drawn", row.Drawn, "$first", row.First, "$default_mode", mode)
+	return s.script(addRowSQL, "$table", row.Table, "$done", row.Done, "$drawn", row.Drawn, "$first", row.First,
+		"$default_mode", mode, "$slot_rows", s.slotRowsSQL())
 }
 
 // AddEmptyRowSQL is AddRowSQL for a table that the same transaction created, which nobody can have written to.

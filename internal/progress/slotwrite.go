@@ -46,8 +46,13 @@ func (s Store) RaiseLimit(ctx context.Context, conn *pgx.Conn, acked pglogrepl.L
 }
 
 // Stopped records that the owner will not raise the limit again, so that no failover excuses a slot beyond it.
+//
+// It also copies the limit to every row. An operator who retires a table removes its row, and if only that row
+// had the limit, the next start would take the slot for moved.
 func (s Store) Stopped(ctx context.Context, conn *pgx.Conn) error {
-	if _, err := conn.Exec(ctx, `UPDATE `+s.Table.SQL()+` SET lease_until = '-infinity' WHERE `+s.slotRowsSQL()+` AND owner = $1`, s.Owner); err != nil {
+	table, owned := s.Table.SQL(), ` WHERE `+s.slotRowsSQL()+` AND owner = $1`
+	sql := `UPDATE ` + table + ` SET lease_until = '-infinity', slot_seen = (SELECT max(slot_seen) FROM ` + table + owned + `)` + owned
+	if _, err := conn.Exec(ctx, sql, s.Owner); err != nil {
 		return fmt.Errorf("update %s: %w", s.Table, err)
 	}
 	return nil
