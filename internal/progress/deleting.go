@@ -38,12 +38,18 @@ func (d *Deleting) Observed() bool { return d.clear != "" }
 
 // Explain adds a consequence, and both remedies.
 func (d *Deleting) Explain(consequence string) error {
-	err := fmt.Errorf("%w, %s. Either make every writer keep its rows, or use %s with %s (see %s)", d, consequence,
-		repair.Setting("mode", string(Streams)), repair.Setting("slot.recover", "false"), repair.DeletingWritersGuide)
-	if d.clear == "" {
-		return err
+	cause := fmt.Errorf("%w, %s", d, consequence)
+	remedy := fmt.Sprintf("Either make every writer keep its rows, or use %s with %s",
+		repair.Setting("mode", string(Streams)), repair.Setting("slot.recover", "false"))
+	if !d.Observed() {
+		return fmt.Errorf("%w. %s (see %s)", cause, remedy, repair.DeletingWritersGuide)
 	}
-	return repair.SQL(fmt.Errorf("%w. The relay has stored this warning in the column doubt; to remove it once no writer deletes its rows any more", err), d.clear)
+	procedure := repair.Procedure{
+		Cause: cause,
+		Steps: []repair.Step{repair.Do(remedy), repair.Run("To remove this stored warning once no writer deletes its rows", d.clear)},
+		Link:  repair.DeletingWritersGuide,
+	}
+	return procedure.Problem()
 }
 
 // VanishedAdvice is the remedy for rows that are deleted before polling reads them. It names no mode, because a relay
@@ -74,7 +80,6 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 	store := StoreOf(cfg)
 	var rows []Row
 	var suspects []dbstate.Deletions
-	var pruned []string
 	inspection := pgsession.Tx{ReadOnly: true, LockTimeout: time.Second, Settings: pgsession.Settings{"jit": "off"}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		access, err := ReadAccess(ctx, conn, store.Table, "")
@@ -85,12 +90,12 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 			return err
 		}
 		matches := func(name dbstate.Name) bool { return name != store.Table && cfg.Tables.Match(name.Schema, name.Table) }
-		tables, err := dbstate.Outboxes(ctx, conn, matches, dbstate.Details{Position: cfg.Position})
+		tables, err := dbstate.Outboxes(ctx, conn, matches, dbstate.Details{})
 		if err != nil {
 			return err
 		}
 		if suspects, err = dbstate.MostDeleted(ctx, conn, tables, maxExamined); err == nil && len(suspects) > 0 {
-			pruned, err = prunedTables(ctx, conn, prunerState)
+			suspects, err = withoutPruned(ctx, conn, prunerState, suspects)
 		}
 		return err
 	})
@@ -103,30 +108,34 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 		}
 	}
 	for _, t := range suspects {
-		deleted, err := t.Examine(ctx, conn)
+		empty, err := t.IsEmpty(ctx, conn)
 		if err != nil {
 			return nil, err
 		}
-		// The pruner keeps the last row that a progress row covers. Without one, it may delete them all.
-		tracked := slices.ContainsFunc(rows, func(row Row) bool { return row.OID == t.OID && !row.Fresh })
-		emptiedByPruner := !tracked && slices.Contains(pruned, t.String())
-		if deleted == dbstate.NewestDeleted || (deleted == dbstate.AllDeleted && !emptiedByPruner) {
+		if empty {
 			return &Deleting{reason: "events seem to be deleted from " + t.String() + deletedSuffix}, nil
 		}
 	}
 	return nil, nil
 }
 
-// prunedTables returns the names of the tables on which the pruner has run, as far as this role may know.
-func prunedTables(ctx context.Context, conn *pgx.Conn, state replication.Name) (names []string, _ error) {
+// withoutPruned removes the tables on which the pruner has run, because the statistics count its deletions too. If
+// this role cannot read the pruner's state, that may be any of them.
+func withoutPruned(ctx context.Context, conn *pgx.Conn, state replication.Name, tables []dbstate.Deletions) ([]dbstate.Deletions, error) {
 	found, err := dbstate.Outboxes(ctx, conn, func(name dbstate.Name) bool { return name == state }, dbstate.Details{})
-	if err != nil || len(found) == 0 || !found[0].Usage || !found[0].Select {
+	switch {
+	case err != nil:
 		return nil, err
+	case len(found) == 0:
+		return tables, nil
+	case !found[0].Usage || !found[0].Select:
+		return nil, nil
 	}
-	if err := conn.QueryRow(ctx, "SELECT ARRAY(SELECT name FROM "+state.SQL()+")").Scan(&names); err != nil {
+	var pruned []string
+	if err := conn.QueryRow(ctx, "SELECT ARRAY(SELECT name FROM "+state.SQL()+")").Scan(&pruned); err != nil {
 		return nil, fmt.Errorf("read the pruner's state: %w", err)
 	}
-	return names, nil
+	return slices.DeleteFunc(tables, func(t dbstate.Deletions) bool { return slices.Contains(pruned, t.String()) }), nil
 }
 
 // IsDeleting reports whether an error is about such a writer.

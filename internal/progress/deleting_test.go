@@ -76,14 +76,21 @@ func TestFindDeleting(t *testing.T) {
 		{name: "nightly cleanup, locked", history: []string{numberedOutbox, keepRows, pruneToOneRow}, deletions: 99, other: `LOCK outbox`},
 		{name: "rows hidden by a policy", history: []string{numberedOutbox, keepRows, pruneToOneRow, `ALTER TABLE outbox ENABLE ROW LEVEL SECURITY`},
 			deletions: 99, session: `SET ROLE pg_read_all_data`},
+		{name: "dead letter, then rollbacks", history: []string{numberedOutbox, keepRows, pruneToOneRow + ` AND position > 1`, rollBack}, deletions: 98},
+		{name: "emptied by a pruner with its own role", history: []string{plainOutbox, keepRows, prunerHasRun, `DELETE FROM outbox`},
+			deletions: 100, session: `SET ROLE pg_signal_backend`},
+
+		// The statistics cannot tell these from a cleanup, so only a relay that sees a deletion reports them.
+		{name: "with leftover rows", history: []string{numberedOutbox, keepRows, deleteAtOnce}, deletions: 10},
+		{name: "beside the pruner", history: []string{numberedOutbox, prunerHasRun, deleteAtOnce}, deletions: 10},
 
 		{name: "deleting writer", history: []string{numberedOutbox, deleteAtOnce}, deletions: 10, want: true},
 		{name: "without positions", history: []string{plainOutbox, deleteAtOnce}, deletions: 10, want: true},
 		{name: "with a new position column", deletions: 10, want: true,
 			history: []string{plainOutbox, deleteAtOnce, `ALTER TABLE outbox ADD position bigint GENERATED ALWAYS AS IDENTITY UNIQUE`}},
 		{name: "partitioned", history: []string{partitioned, deleteAtOnce}, deletions: 10, want: true},
-		{name: "with leftover rows", history: []string{numberedOutbox, keepRows, deleteAtOnce}, deletions: 10, want: true},
-		{name: "beside the pruner", history: []string{numberedOutbox, keepRows, prunerHasRun, pruneToOneRow, deleteAtOnce}, deletions: 109, want: true},
+		{name: "beside another table's pruner", deletions: 10, want: true,
+			history: []string{numberedOutbox, prunerHasRun, `UPDATE outbox_pruner SET name = 'billing.outbox'`, deleteAtOnce}},
 		{name: "without SELECT", history: []string{numberedOutbox, deleteAtOnce}, deletions: 10, session: `SET ROLE pg_signal_backend`, want: true},
 		{name: "locked", history: []string{numberedOutbox, deleteAtOnce}, deletions: 10, other: `LOCK outbox`, want: true},
 	} {

@@ -11,8 +11,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
-// A cleanup job deletes the oldest rows of an outbox. A writer that deletes each row right after its INSERT removes the
-// newest ones. The statistics only count deletions, so the remaining rows must show which of the two it was.
+// A cleanup job leaves the newest rows of an outbox. A writer that deletes each row right after its INSERT leaves none.
+// The statistics only count deletions, so only an empty table suggests such a writer.
 
 // minDeleted is the number of deletions from which a table is suspected.
 const minDeleted = 3
@@ -51,66 +51,22 @@ func MostDeleted(ctx context.Context, conn *pgx.Conn, tables []*Table, limit int
 	return found, nil
 }
 
-// Deleted says which rows a table has lost.
-type Deleted int
-
-// The results of Deletions.Examine.
-const (
-	OldestDeleted Deleted = iota // or nothing suggests otherwise
-	AllDeleted
-	NewestDeleted
-)
-
 // briefProbe gives up on a locked table, and on one with many dead rows.
 var briefProbe = pgsession.Tx{ReadOnly: true, LockTimeout: 50 * time.Millisecond, Settings: pgsession.Settings{"statement_timeout": "200ms", "jit": "off"}}
 
-// Examine compares the statistics with the table's rows. If those cannot be read quickly, the statistics decide alone.
-// The table needs Details.Position.
-func (d Deletions) Examine(ctx context.Context, conn *pgx.Conn) (result Deleted, err error) {
-	if d.Usage && d.Select && !d.RowSecurity {
-		err = briefProbe.Run(ctx, conn, func(ctx context.Context) (err error) {
-			result, err = d.probe(ctx, conn)
-			return err
-		})
-		if !pgsession.IsLockTimeout(err) && !sqlstate.Is(err, sqlstate.QueryCanceled) {
-			return result, err
-		}
+// IsEmpty reports whether the table has no row left. If it cannot be read quickly, the statistics decide.
+func (d Deletions) IsEmpty(ctx context.Context, conn *pgx.Conn) (empty bool, _ error) {
+	if !d.Usage || !d.Select || d.RowSecurity {
+		return d.seemsEmpty, nil
 	}
-	return allDeletedIf(d.seemsEmpty), nil
-}
-
-func (d Deletions) probe(ctx context.Context, conn *pgx.Conn) (Deleted, error) {
-	query := func(sql string, result any) error {
-		if err := conn.QueryRow(ctx, sql).Scan(result); err != nil {
-			return fmt.Errorf("look for the remaining rows of %s: %w", d.Name, err)
-		}
-		return nil
+	err := briefProbe.Run(ctx, conn, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, "SELECT NOT EXISTS (SELECT FROM "+d.SQL()+")").Scan(&empty)
+	})
+	if pgsession.IsLockTimeout(err) || sqlstate.Is(err, sqlstate.QueryCanceled) {
+		return d.seemsEmpty, nil
 	}
-	if !d.Position.Meets(ForRelay) {
-		var empty bool
-		err := query("SELECT NOT EXISTS (SELECT FROM "+d.SQL()+")", &empty)
-		return allDeletedIf(empty), err
+	if err != nil {
+		return false, fmt.Errorf("look for the remaining rows of %s: %w", d.Name, err)
 	}
-	position := quote(d.Position.Column)
-	var hasNewest bool
-	err := query(fmt.Sprintf("SELECT max(%[1]s) IS NOT NULL FROM %[2]s WHERE %[1]s > (SELECT last_value - %[3]d FROM %[4]s)",
-		position, d.SQL(), minDeleted, d.Position.Sequence), &hasNewest)
-	if err != nil || hasNewest {
-		return OldestDeleted, err
-	}
-	// Rollbacks and open transactions leave the newest positions without rows too. So there must also be more
-	// deletions than a cleanup below the oldest remaining row explains.
-	var oldest int64
-	err = query(fmt.Sprintf("SELECT coalesce(min(%[1]s), 0) FROM %[2]s WHERE %[1]s > 0", position, d.SQL()), &oldest)
-	if oldest > 0 && d.deleted-(oldest-1) >= minDeleted {
-		return NewestDeleted, err
-	}
-	return allDeletedIf(oldest == 0), err
-}
-
-func allDeletedIf(empty bool) Deleted {
-	if empty {
-		return AllDeleted
-	}
-	return OldestDeleted
+	return empty, nil
 }
