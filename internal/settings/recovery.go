@@ -34,6 +34,7 @@ func (s *Settings) resolveRecovery(given bool) error {
 	r := &s.Relay
 	switch {
 	case given:
+		r.RecoverDeclined = !r.Recover
 		r.RecoverOffBy = repair.Setting("slot.recover", "false")
 	case r.Replication.Messages.Enabled():
 		r.RecoverOffBy = repair.Option("message.prefix.*")

@@ -93,14 +93,10 @@ func TestDocumentedSetupIsQuiet(t *testing.T) {
 func TestAuditAndResendAdmitDeletedRows(t *testing.T) {
 	t.Parallel()
 	withBothWriters(t, func(t *testing.T, deletes bool) {
-		r := setUp(t, deletes, noRecovery)
-		r.stream()
-		r.Exec(r.InsertSQL())
-		r.StartWriting()
+		r := setUp(t, deletes)
+		r.Exec(r.InsertSQL()) // a leftover row, so only the deletion that the relay observes is evidence
+		r.runWithRecovery()
 		r.RequireDelivered()
-		if deletes {
-			r.awaitStatistics()
-		}
 		for _, args := range [][]string{{"-verify", "true"}, {"-verify", "true", "-verify.format", "json"}, {"-resend", "true", "-resend.confirm"}} {
 			if output := r.run(0, args...); strings.Contains(output, evidence) != deletes {
 				t.Errorf("%q printed:\n%s", args, output)
@@ -133,4 +129,20 @@ func TestEveryResendReportsDeadLetterWithoutRow(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCheckNamesTheOptionThatKeepsRecoveryOff(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, false, noRecovery)
+	r.stream()
+	r.StartWriting()
+	r.SetUp("-slot.recover")
+	requireInOrder(t, r.run(0, "-check"), "-slot.recover=false turns it off", "Remove that option if every writer keeps its rows")
+
+	r.stop()
+	r.MustShell(`sed -i /^slot.recover=/d outbox.conf`)
+	r.stream()
+	r.Await(`SELECT checkpoint_at IS NOT NULL AND done > 0 FROM outbox_relay WHERE name = 'outbox_relay'`)
+	r.Outage(r.DropSlot)
+	r.RequireDelivered()
 }

@@ -26,6 +26,8 @@ type Settings struct {
 	// the option that turns it off.
 	RecoverIfSetUp bool
 	RecoverOffBy   string
+	// RecoverDeclined means that slot.recover is set to false, as writers that delete their rows need.
+	RecoverDeclined bool
 
 	PayloadColumn string           // only for a warning about its type
 	PrunerState   replication.Name // only to tell the pruner's deletions from those of a writer

@@ -91,6 +91,9 @@ func (n *notes) progressTable(ctx context.Context, conn *pgx.Conn) error {
 			repair.WithLockTimeout(progress.MigrationSQL(store.Table))))
 	}
 	for _, row := range rows {
+		if row.Dropped {
+			continue
+		}
 		t, err := cursor.Describe(ctx, conn, store.Position, row.OID)
 		if err != nil {
 			return err

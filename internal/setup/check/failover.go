@@ -33,12 +33,7 @@ func (n *notes) failover(tables *source.Tables) {
 			"that requires -slot.failover and PostgreSQL 17 or later")
 	case n.dueSetup() != nil: // a new outbox gets slot recovery
 	case !n.mayAdviseRecovery():
-		reason := "slot recovery is turned off"
-		if n.verdict.Deleting != nil {
-			reason = n.verdict.Deleting.Error()
-		}
-		n.warn(check, "", "%s; %s, so only a failover slot would help (-slot.failover, PostgreSQL 17 or later; see %s)",
-			n.withoutSlot(), reason, repair.DeletingWritersGuide)
+		n.warn(check, "", "%s; %s", n.withoutSlot(), n.adviceWithoutRecovery())
 	default:
 		changes := []Option{{Name: "slot.recover", Value: "true"}}
 		if n.Replication.Snapshot == start.WhenNeeded {
@@ -68,10 +63,22 @@ func (n *notes) withoutSlot() string {
 	return "delivery would not survive a failover or upgrade that loses the slot: the relay would " + consequence
 }
 
+// adviceWithoutRecovery is for writers that seem to delete their rows, and for the option that such writers need.
+func (n *notes) adviceWithoutRecovery() string {
+	const failoverSlot = "use a failover slot (-slot.failover, PostgreSQL 17 or later; see " + repair.DeletingWritersGuide + ")"
+	switch {
+	case n.verdict.Deleting != nil:
+		return fmt.Sprintf("%v, so %s", n.verdict.Deleting, failoverSlot)
+	case n.state.RecoverySetUp:
+		return fmt.Sprintf("slot recovery is set up, but %s turns it off. Remove that option %s; otherwise %s", n.RecoverOffBy, repair.IfRowsAreKept, failoverSlot)
+	}
+	return fmt.Sprintf("%s turns slot recovery off. If your writers need that option, %s", n.RecoverOffBy, failoverSlot)
+}
+
 // mayAdviseRecovery is false for writers that delete their rows. The statistics cannot show those before the first events
 // or after a failover, so the option that the manual gives them counts too.
 func (n *notes) mayAdviseRecovery() bool {
-	return n.verdict.Deleting == nil && n.RecoverOffBy != repair.Setting("slot.recover", "false") && !n.Replication.Messages.Enabled()
+	return n.verdict.Deleting == nil && !n.RecoverDeclined && !n.Replication.Messages.Enabled()
 }
 
 // continuity warns if the relay has nowhere to record how far it has confirmed its slot.

@@ -95,8 +95,10 @@ func (n *notes) judgeAsOwned(topic string, checks func()) {
 		if f.Level == OK {
 			continue
 		}
-		f.Message = fmt.Sprintf("the topic fits %s, but no row was found that goes to it, so it may be another service's. If it is the relay's: %s",
-			n.topicPattern(), f.Message)
+		// An outbox without rows says nothing against a topic, so there the condition only guards a change.
+		if owned != likely || f.Repair != "" {
+			f.Message += ". Change the topic only if this relay's events go to it"
+		}
 		if owned != likely {
 			f.Level, f.Code = Warning, 0
 		}

@@ -27,7 +27,7 @@ func judgementOf(t *testing.T, report check.Report, topic string) judgement {
 		return ignored
 	}
 	f := worst(t, report, "kafka.topic "+topic)
-	hasCaveat := strings.Contains(f.Message, "another service's")
+	hasCaveat := strings.Contains(f.Message, "only if this relay's events go to it")
 	switch {
 	case f.Level == check.Error && f.Repair != "" && hasCaveat:
 		return qualified

@@ -163,7 +163,7 @@ func (n *notes) publication(f *start.Facts) {
 		n.warn("publication", "", "%q does not exist, but slot %q does; if the slot was read through another publication, set -publication.name to it. "+
 			"Otherwise the relay would create it, and exit with code 3 at the first change that was written meanwhile", name, n.Replication.Slot)
 	case f.Publication == nil:
-		n.ok("publication", "%q does not exist; the relay would create it: %s", name, start.PublicationSQL(&n.Replication, f))
+		n.ok("publication", "%q does not exist; the relay would create it: %s;", name, start.PublicationSQL(&n.Replication, f))
 	case f.Slot != nil && f.Publication.Age <= f.Slot.XminAge && !recovers: // a recovery would send such events from the table
 		n.warn("publication", "", "%q may be newer than the unread changes of slot %q, which is normal after a first start or ALTER PUBLICATION. "+
 			"Only if it was dropped and recreated while events were written, the relay will exit with code 3 at the first of them", name, n.Replication.Slot)
@@ -213,7 +213,7 @@ func (n *notes) slot(f *start.Facts) {
 	case s == nil:
 		n.ok("slot", "%q does not exist; the relay would create it (%d of %d slots are in use)", name, f.Slots.Used, f.Slots.Most)
 	case s.Active:
-		n.warn("slot", "", "%q is being read by %s (pid %d): this relay would wait as a standby, which is expected if you check beside a running relay or connector", name, s.Holder, s.ActivePID)
+		n.ok("slot", "%q is being read by %s (pid %d), so this relay would wait as a standby", name, s.Holder, s.ActivePID)
 	default:
 		n.ok("slot", "%q is confirmed to %s; the server keeps %d bytes of WAL for it", name, pglogrepl.LSN(s.ConfirmedFlushLSN), f.Retained())
 	}
@@ -236,9 +236,8 @@ func (n *notes) warnSetting(name, value, format string, args ...any) {
 func (n *notes) keeping(f *start.Facts) {
 	if f.Settings[walLimit] == "-1" {
 		n.warnSetting(walLimit, "'50GB'", "unlimited: during a Kafka outage, the slot retains WAL until the disk is full. "+
-			"Set a limit that fits the disk; the slot is invalidated beyond it, so alert on outbox_relay_slot_retained_bytes earlier. "+
-			"That loses the events whose rows were deleted, and logical messages, so be generous if you have those. "+
-			"The limit applies to every slot of the server, so rely on that alert alone if a standby or another reader must never lose its slot")
+			"Set the highest limit that the disk allows, because it applies to every slot of the server, and a slot that exceeds it is lost, "+
+			"along with the events that no table has (see docs/postgresql.md#limit-the-retained-wal)")
 	}
 	if idle := f.Settings["idle_replication_slot_timeout"]; !slices.Contains([]string{"", "0"}, idle) { // only 18 has it
 		n.warnSetting("idle_replication_slot_timeout", "0", "a relay that is stopped for longer than %s s loses its slot, and events with it. "+

@@ -98,7 +98,7 @@ func TestSlotInUse(t *testing.T) {
 	defer conn.PgConn().Conn().Close()
 	conn.PgConn().Exec(t.Context(), "START_REPLICATION SLOT "+slot+` LOGICAL 0/0 (proto_version '1', publication_names 'outbox_relay')`) // never ends
 	r.judgeSoon(t, "postgresql.slot", func(f check.Finding) bool {
-		return f.Level == check.Warning && strings.Contains(f.Message, "another (pid ")
+		return f.Level == check.OK && strings.Contains(f.Message, "another (pid ")
 	})
 
 	other := newRig(t, nil)
