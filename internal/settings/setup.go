@@ -94,6 +94,8 @@ func (s *Settings) Provision() (*provision.Config, error) {
 		}
 		c.Inboxes = append(c.Inboxes, name)
 	}
+	prunedTables, _ := s.Set.PeerValue("table.include.list")
+	c.NothingToPrune = c.Filter.None && prunedTables == "" && c.Inboxes == nil && c.Pruner == c.Relay
 	return c, nil
 }
 

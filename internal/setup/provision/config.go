@@ -38,6 +38,8 @@ type Config struct {
 
 	PrunerState replication.Name
 	Inboxes     []replication.Name // that the pruner prunes
+	// NothingToPrune means that the events are logical messages, and that no option gives the pruner a table or a role.
+	NothingToPrune bool
 }
 
 // Role is a login that is created if it is missing.

@@ -144,7 +144,9 @@ func NewPlan(c *Config, f *Facts) (*Plan, error) {
 	p.planRoles()
 	p.planConnect()
 	p.planProgress()
-	p.planPruner()
+	if !p.NothingToPrune {
+		p.planPruner()
+	}
 	for _, t := range p.wanted {
 		p.planOutbox(t)
 	}
@@ -250,7 +252,7 @@ func (p *planner) planProgress() {
 		p.widenedTables = append(p.widenedTables, t)
 	}
 	if !p.tracked && p.streams() && !p.hasProgress() {
-		step.add(Track, "add a row to "+name.String()+" that tracks slot "+p.Script.Name, p.Script.InsertSlotRow(p.firstStartSQL()))
+		step.add(Track, "track slot "+p.Script.Name+" in "+name.String(), p.Script.InsertSlotRow(p.firstStartSQL()))
 		p.addsProgress = true
 	}
 	p.grantTable(step, name, required(p.Relay.Name, "SELECT, UPDATE"))
@@ -304,7 +306,11 @@ func (p *planner) describeResult() {
 		p.warn("replication slot %q is %s, and the relay may have run before. The setup does not replace a slot: "+
 			"the relay recovers the events if it has a checkpoint, and otherwise exits with code 3 and says what to do", p.Script.Name, p.slot.State)
 	}
-	if p.first && !p.tracked {
+	switch {
+	case !p.first || p.tracked:
+	case len(p.wanted) == 0:
+		p.note("events written before the relay's first start are not sent, so start the relay before the writers")
+	default:
 		p.note("events written before the relay's first start are not sent, unless their rows are still in the table and it has %s",
 			repair.Setting("snapshot.mode", "initial"))
 	}
@@ -321,6 +327,9 @@ func (p *planner) describeResult() {
 
 func (p *planner) whyNoRecovery() (cause, advice string) {
 	for _, t := range p.outboxes {
+		if t.Partition {
+			return t.String() + " is a partition", "relay its parent instead (see docs/sharding.md#groups-of-partitions)"
+		}
 		if defects := t.Position.Check(dbstate.ForSetup); t.hasPosition() && defects != nil {
 			explained := repair.Explain(t.Explain(defects[0], p.Relay.Name))
 			if explained.Repair == "" {
