@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -53,9 +54,6 @@ type pass struct {
 	late              error // why nothing new was proven; rows with an earlier proof are still deleted
 	err               error // what ended the pass
 }
-
-// queryCanceled is the SQLSTATE of a statement timeout.
-const queryCanceled = "57014"
 
 // prepare checks the table and loads what is known of it.
 func (s *pass) prepare(ctx context.Context) (err error) {
@@ -146,7 +144,7 @@ func (s *pass) work(ctx context.Context, parts []catalog.Partition) error {
 	s.logResult()
 	measure := func(ctx context.Context) error { return s.measure(ctx, all) }
 	// The metrics can wait for the next pass. The search for the oldest row times out if very many dead rows precede it.
-	if err := s.transact(ctx, measure); !isLocked(err) && !hasCode(err, queryCanceled) {
+	if err := s.transact(ctx, measure); !isLocked(err) && !sqlstate.Is(err, sqlstate.QueryCanceled) {
 		return err
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 )
@@ -86,7 +87,7 @@ func (s *pass) planByPosition(ctx context.Context, leaves []uint32, width int) (
 	found, pace := map[int]bool{}, newPacer()
 	for window := (cursor.Range{Lo: math.MinInt64, Hi: 0}); ; {
 		pages, rows, err := s.expiredPages(ctx, window, leaves, width)
-		if hasCode(err, queryCanceled) || rows > maxPlanRows {
+		if sqlstate.Is(err, sqlstate.QueryCanceled) || rows > maxPlanRows {
 			return nil, false, nil
 		}
 		if err != nil {
