@@ -113,7 +113,7 @@ func TestRemedyOfRelayWithoutTableIsAboutMessages(t *testing.T) {
 	for _, fault := range []func(){func() {}, r.DropSlot, r.InvalidateSlot} { // the first is the first start
 		fault()
 		remedy := r.awaitRemedy()
-		requireInOrder(t, remedy, "Stop the writers", "start once with", "Only then", "emit the undelivered messages again")
+		requireInOrder(t, remedy, "Stop the writers", "start once with", "Wait until", "Start the writers", "emit the undelivered messages again")
 		requireNone(t, remedy, "outbox table", "pruner")
 		r.startAsAdvised(remedy)
 		r.awaitEvent(r.emit())
