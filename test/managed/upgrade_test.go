@@ -17,7 +17,7 @@ var auroraStep = regexp.MustCompile("(?m)^\\| stream from Aurora .*?`(UPDATE [^`
 // These builds confirmed the slot on Aurora, but never stored a checkpoint.
 func TestUpgradeOnAurora(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/upgrading.md")
+	page, err := os.ReadFile("../../docs/upgrading-older-releases.md")
 	step := auroraStep.FindStringSubmatch(string(page))
 	if step == nil {
 		t.Fatalf("the upgrade page has no step for Aurora: %v", err)
