@@ -29,6 +29,13 @@ $(addprefix bin/,$(PROGRAMS)): bin/%:
 dist: ## Build release archives and packages into dist/; PLATFORMS="linux/amd64 linux/arm64" by default
 	GO=$(GO) VERSION=$(VERSION) bash deploy/packaging/dist.sh
 
+# What a release publishes.
+RELEASE_PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+
+.PHONY: dist-release
+dist-release: ## Run make dist for every platform that a release publishes
+	@$(MAKE) dist PLATFORMS="$(RELEASE_PLATFORMS)"
+
 .PHONY: tools
 tools: ## Install the Debian packages that make test needs and this machine lacks, with sudo
 	@bash .ci/setup
@@ -139,8 +146,12 @@ compat: prepare-all ## Compare with the real Debezium byte for byte, and migrate
 	@$(TEST) -count=1 ./test/compat/... ./test/golden
 
 .PHONY: packaging
-packaging: prepare-all ## Test the archives, packages, units, manifests, chart, alerts and dashboard
+packaging: prepare-all ## Test the archives, packages, units, manifests, chart, alerts and dashboard, and compile for every released platform
 	@status=0; \
+	for platform in $(RELEASE_PLATFORMS); do \
+		echo "compiling for $$platform"; \
+		CGO_ENABLED=0 GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -trimpath ./cmd/... || status=1; \
+	done; \
 	$(TEST) -count=1 ./test/deploy || status=1; \
 	(cd test/deploy/lint && $(GO_TEST) -count=1 ./...) || status=1; \
 	exit $$status

@@ -29,7 +29,7 @@ jobs:
       - uses: anchore/sbom-action/download-syft@v0
       - name: Check that the tag matches the chart
         run: test "v$(bash deploy/packaging/version.sh)" = "$GITHUB_REF_NAME"
-      - run: make dist PLATFORMS="$(echo {linux,darwin,windows}/{amd64,arm64})"
+      - run: make dist-release
       - name: Add the chart, the source archive and SBOMs
         run: |
           helm package --destination dist deploy/helm/outbox-relay
