@@ -33,6 +33,7 @@ func newProduction(t *testing.T) *production {
 	o.writeFile(sharedConfig, o.take().text)
 
 	o.next() // -setup, the WAL limit and -check
+	o.next() // the administrator's grants
 	o.next() // the owner
 	o.Exec(ledgerTrigger)
 	o.StartWriting()
