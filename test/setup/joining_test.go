@@ -3,19 +3,17 @@ package setup_test
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
-
-var printedStatement = regexp.MustCompile(`(?m)^\t.*;$`)
 
 // runPrintedSQL executes the statements in a command's output.
 func (r *rig) runPrintedSQL(out string) {
 	r.t.Helper()
-	r.exec(strings.Join(printedStatement.FindAllString(out, -1), "\n"))
+	r.exec(strings.Join(printed.Read(r.t, out).All(printed.Statement), "\n"))
 }
 
 func TestSetupFailsUntilTheRowsOfAnAddedTableCanBeSent(t *testing.T) {

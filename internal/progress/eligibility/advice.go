@@ -151,13 +151,17 @@ func orphanedRow(ctx context.Context, conn *pgx.Conn, c *progress.Config, orphan
 		return err
 	}
 	name := found[0].Name
-	return &replication.Remedy{
-		Err: fmt.Errorf("%s, so its new events would not be sent; add %s to %s, or give a second service its own %s. "+
-			"Only if the table is retired, remove its progress row",
-			problem, dbstate.Pattern(name), repair.Option("table.include.list"), repair.Option("slot.name")),
-		SQL:  []string{store.DeleteIfDeliveredSQL(&rows[0], name)},
-		Then: "check the result: DELETE 0 means that it has unsent events, so keep it in the list until they are sent",
+	procedure := repair.Procedure{
+		Cause: errors.New(problem + ", so its new events would not be sent"),
+		Details: []string{fmt.Sprintf("If it is still in use, add %s to %s, or give a second service its own %s",
+			dbstate.Pattern(name), repair.Option("table.include.list"), repair.Option("slot.name"))},
+		Steps: []repair.Step{
+			repair.Run("Only if the table is retired, remove its progress row. To do so", store.DeleteIfDeliveredSQL(&rows[0], name)),
+			repair.Do("Check the result: DELETE 0 means that it has unsent events, so keep it in the list until they are sent"),
+		},
+		Link: "docs/polling.md#changing-or-replacing-the-table",
 	}
+	return procedure.Problem()
 }
 
 func noTableProblem(err error) error {

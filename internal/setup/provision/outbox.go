@@ -184,8 +184,7 @@ func (p *planner) mayTrack(t *table) bool {
 func (p *planner) explainPosition(t *table, defect dbstate.Defect) error {
 	err := t.Explain(defect, p.Relay.Name)
 	if problem, fixable := errors.AsType[*repair.Problem](err); fixable {
-		problem.Then = repair.RunSetup() + " again"
-		return problem
+		return fixAndRepeat(problem.Err, repair.Run("To correct that", problem.SQL...), "docs/setup.md#an-existing-outbox")
 	}
 	return fmt.Errorf("%w; set %s to a serial or identity column, or to an unused name for %s to add one",
 		err, repair.Option("table.field.position"), repair.SetupName())
