@@ -63,9 +63,9 @@ func newFleet(t *testing.T, p profile) *fleet {
 	return f
 }
 
-func (f *fleet) aggregateType() string { return f.prefix + "order" }
+const aggregateType = "order"
 
-func (f *fleet) topic() string { return load.Topic(f.aggregateType()) }
+func (f *fleet) topic() string { return f.prefix + load.Topic(aggregateType) }
 
 func (f *fleet) context() context.Context { return wait.Context(f.t, proctest.Patience) }
 
@@ -84,7 +84,7 @@ func (f *fleet) startWriting(db *database, tenants ...string) {
 		ctx, cancel := context.WithCancel(f.t.Context())
 		w := &writer{cancel: cancel, result: make(chan error, 1), Load: load.New(load.Config{
 			DSN:            db.DSN + "&search_path=" + tenant,
-			AggregateTypes: []string{f.aggregateType()},
+			AggregateTypes: []string{aggregateType},
 			KeyPrefix:      tenant + "-",
 			Keys:           6, // few, so that any gap breaks the order
 			Writers:        2,

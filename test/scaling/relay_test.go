@@ -36,6 +36,7 @@ func (f *fleet) firstRelay(db *database, tables string) *relay {
 	r := &relay{fleet: f, db: db, options: map[string]string{
 		"database.url":              strings.Replace(db.DSN, "postgres@", defaultName+"@", 1),
 		"bootstrap.servers":         f.brokers,
+		"route.topic.replacement":   f.prefix + "outbox.event.${routedByValue}",
 		"web.listen-address":        "127.0.0.1:0",
 		"lease.duration":            "5s",
 		"pruner.web.listen-address": "127.0.0.1:0",
