@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pglogrepl"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
 // The server stores a function's whole result in a temporary file before it returns a row, so the slot is read in steps. But
@@ -21,8 +23,11 @@ const (
 	// stepGrowth makes a step much longer than the WAL that it must repeat, so that all steps together decode less
 	// than three times the backlog.
 	stepGrowth = 16
-	// maxLimitedSteps bounds the steps that temp_file_limit can force, because each may decode the backlog again.
-	maxLimitedSteps = 16
+	// maxLimitedMessages bounds a step under a temp_file_limit. The length of its WAL cannot do that, because the WAL
+	// holds compressed values and the messages do not.
+	maxLimitedMessages = 50_000
+	// limitedShrink divides the messages of a step that has exceeded that limit. Each successful step doubles them again.
+	limitedShrink = 16
 	// defaultMaxInsert applies to a connection without a limit for rows.
 	defaultMaxInsert = 16 << 20
 )
@@ -38,26 +43,32 @@ type Visitor struct {
 // Peek passes the messages that wait in a slot to a visitor, up to a WAL position. It reads a temporary copy, so it
 // neither moves the slot nor disturbs its reader, but it needs a free slot. The copy ends with the call or the connection.
 func Peek(ctx context.Context, conn *pgx.Conn, slot, publication string, until pglogrepl.LSN, visitor Visitor) error {
-	// One transaction keeps a pooler from changing the backend, which owns the copy.
-	err := pgsession.Tx{ReadOnly: true, Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) error {
-		c := slotCopy{conn: conn, publication: publication, visitor: visitor}
-		var from pglogrepl.LSN
-		err := conn.QueryRow(ctx, `SELECT slot_name::text, coalesce(lsn, '0/0')::text FROM pg_catalog.pg_copy_logical_replication_slot($1::text::name,
-			('outbox_relay_peek_' || pg_catalog.pg_backend_pid())::name, true)`, slot).Scan(&c.name, &from)
-		if err != nil {
+	c := slotCopy{conn: conn, publication: publication, visitor: visitor, maxMessages: maxLimitedMessages}
+	for {
+		// One transaction keeps a pooler from changing the backend, which owns the copy.
+		err := pgsession.Tx{ReadOnly: true, Timeout: pgsession.NoTimeout}.Run(ctx, conn, func(ctx context.Context) error {
+			if err := c.create(ctx, slot); err != nil {
+				return err
+			}
+			if err := c.read(ctx, until); err != nil {
+				return err
+			}
+			_, err := conn.Exec(ctx, `SELECT pg_catalog.pg_drop_replication_slot($1::text::name)`, c.name)
 			return err
+		})
+		switch {
+		case errors.Is(err, errStepTooLarge):
+			c.maxMessages = max(1, c.maxMessages/limitedShrink)
+		case err != nil:
+			return fmt.Errorf("read a copy of replication slot %q: %w", slot, err)
+		default:
+			return nil
 		}
-		if err := c.read(ctx, from, until); err != nil {
-			return err
-		}
-		_, err = conn.Exec(ctx, `SELECT pg_catalog.pg_drop_replication_slot($1::text::name)`, c.name)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("read a copy of replication slot %q: %w", slot, err)
 	}
-	return nil
 }
+
+// errStepTooLarge asks for a smaller step. The failed one has returned no message, and its error has dropped the copy.
+var errStepTooLarge = errors.New("a step exceeds temp_file_limit")
 
 // slotCopy is a temporary slot, which reading consumes.
 type slotCopy struct {
@@ -65,40 +76,45 @@ type slotCopy struct {
 	name        string
 	publication string
 	visitor     Visitor
+
+	visited     pglogrepl.LSN // the visitor has received the transactions that committed before it
+	limited     bool          // the server has a temp_file_limit
+	maxMessages int           // of a step under that limit; the server still completes the last transaction
 }
 
-// read visits the transactions that committed between two positions.
-func (c *slotCopy) read(ctx context.Context, from, until pglogrepl.LSN) error {
-	longest, err := c.longestStep(ctx, until-min(from, until))
-	if err != nil {
-		return err
+// create copies a slot, and skips what was read from an earlier copy.
+func (c *slotCopy) create(ctx context.Context, slot string) error {
+	var start pglogrepl.LSN
+	err := c.conn.QueryRow(ctx, `SELECT slot_name::text, coalesce(lsn, '0/0')::text, pg_catalog.current_setting('temp_file_limit') <> '-1'
+		FROM pg_catalog.pg_copy_logical_replication_slot($1::text::name, ('outbox_relay_peek_' || pg_catalog.pg_backend_pid())::name, true)`,
+		slot).Scan(&c.name, &start, &c.limited)
+	if err == nil && start < c.visited {
+		_, err = c.conn.Exec(ctx, `SELECT pg_catalog.pg_replication_slot_advance($1::text::name, $2::text::pg_lsn)`, c.name, c.visited.String())
 	}
-	previous := from
+	return err
+}
+
+// read visits the transactions that committed before a position.
+func (c *slotCopy) read(ctx context.Context, until pglogrepl.LSN) error {
+	const configurationLimitExceeded = "53400"
+	var previous, restart pglogrepl.LSN
 	for {
-		var restart pglogrepl.LSN
-		err := c.conn.QueryRow(ctx, `SELECT coalesce(restart_lsn, '0/0')::text FROM pg_catalog.pg_replication_slots WHERE slot_name = $1`, c.name).Scan(&restart)
-		if err != nil {
+		err := c.conn.QueryRow(ctx, `SELECT coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text
+			FROM pg_catalog.pg_replication_slots WHERE slot_name = $1`, c.name).Scan(&restart, &c.visited)
+		// A step that has not moved the copy was at the end of the flushed WAL.
+		if complete := previous != 0 && (c.visited >= until || c.visited == previous); err != nil || complete {
 			return err
 		}
-		to := min(from+min(step(restart, previous), longest), until)
-		if err := c.consume(ctx, to); err != nil || to == until {
+		to := min(c.visited+step(restart, cmp.Or(previous, c.visited)), until)
+		err = c.consume(ctx, to)
+		if sqlstate.Is(err, configurationLimitExceeded) && c.maxMessages > 1 {
+			return errStepTooLarge
+		}
+		if err != nil || (to == until && !c.limited) {
 			return err
 		}
-		previous, from = from, to
+		previous, c.maxMessages = c.visited, min(2*c.maxMessages, maxLimitedMessages)
 	}
-}
-
-// longestStep keeps a step's result below temp_file_limit, at which the server would reject the search. Messages can
-// be larger than their WAL, so it allows a quarter of that limit.
-func (c *slotCopy) longestStep(ctx context.Context, backlog pglogrepl.LSN) (pglogrepl.LSN, error) {
-	var kilobytes int64
-	if err := c.conn.QueryRow(ctx, `SELECT setting::int8 FROM pg_catalog.pg_settings WHERE name = 'temp_file_limit'`).Scan(&kilobytes); err != nil {
-		return 0, err
-	}
-	if unlimited := kilobytes < 0; unlimited {
-		return backlog, nil
-	}
-	return max(pglogrepl.LSN(kilobytes)*1024/4, backlog/maxLimitedSteps+1), nil
 }
 
 // step returns how much WAL to read next, if decoding begins at restart and the last step began at previous. A slot's
@@ -109,16 +125,20 @@ func step(restart, previous pglogrepl.LSN) pglogrepl.LSN {
 
 // consumeSQL cuts an oversized insert after its type and its relation's OID.
 const consumeSQL = `SELECT CASE WHEN oversized THEN pg_catalog.substr(data, 1, 5) ELSE data END, oversized
-	FROM pg_catalog.pg_logical_slot_get_binary_changes($1::text::name, $2::text::pg_lsn, NULL,
+	FROM pg_catalog.pg_logical_slot_get_binary_changes($1::text::name, $2::text::pg_lsn, $5::text::int4,
 			'proto_version', '1', 'publication_names', pg_catalog.quote_ident($3::text)),
 		LATERAL (SELECT pg_catalog.chr(pg_catalog.get_byte(data, 0))) first_byte (kind),
 		LATERAL (SELECT kind = 'I' AND pg_catalog.octet_length(data) > $4::text::int8) size (oversized)
 	WHERE kind NOT IN ('U', 'D')`
 
-// consume visits the transactions that committed before a position, and moves the copy there.
+// consume visits the transactions that committed before a position, or as many as fit into a step, and moves the copy past them.
 func (c *slotCopy) consume(ctx context.Context, to pglogrepl.LSN) error {
 	maxInsert := cmp.Or(rowlimit.Limit(c.conn.PgConn()), defaultMaxInsert)
-	params := [][]byte{[]byte(c.name), []byte(to.String()), []byte(c.publication), fmt.Append(nil, maxInsert)}
+	var maxMessages []byte // NULL means all
+	if c.limited {
+		maxMessages = fmt.Append(nil, c.maxMessages)
+	}
+	params := [][]byte{[]byte(c.name), []byte(to.String()), []byte(c.publication), fmt.Append(nil, maxInsert), maxMessages}
 	// As text, a message would have twice its size. The rows of a ResultReader are not copied either.
 	result := c.conn.PgConn().ExecParams(ctx, consumeSQL, params, nil, nil, []int16{pgx.BinaryFormatCode})
 	var visitErr error

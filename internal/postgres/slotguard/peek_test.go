@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -95,5 +96,30 @@ func TestPeekStaysBelowTheLimitForTemporaryFiles(t *testing.T) {
 	}
 	if counts, _ := peek(t, db, slot, walEnd(t, db)); counts['I'] != transactions*rows {
 		t.Errorf("%d inserts, want %d", counts['I'], transactions*rows)
+	}
+}
+
+func TestPeekReadsCompressedRowsBelowTheLimitForTemporaryFiles(t *testing.T) {
+	t.Parallel()
+	db := pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{Settings: map[string]string{"temp_file_limit": "8MB", "work_mem": "1MB"}}))
+	db.Exec(t, `CREATE TABLE events (body text); CREATE PUBLICATION "Mixed Case" FOR TABLE events`)
+	slot := createSlot(t, db, "slot")
+	const small, large = 60_000, 300 // the small rows fill a step, which must not be visited again
+	db.Exec(t, `INSERT INTO events SELECT 'x' FROM generate_series(1, $1)`, small)
+	for range large {
+		db.Exec(t, `INSERT INTO events VALUES (repeat('x', 100000))`)
+	}
+	if counts, _ := peek(t, db, slot, walEnd(t, db)); counts['I'] != small+large {
+		t.Errorf("%d inserts, want %d", counts['I'], small+large)
+	}
+
+	db.Exec(t, `INSERT INTO events SELECT repeat('x', 100000) FROM generate_series(1, $1)`, large)
+	ignore := slotguard.Visitor{Message: func([]byte) error { return nil }}
+	err := slotguard.Peek(t.Context(), db.Connect(t), slot, "Mixed Case", walEnd(t, db), ignore)
+	if !pgsession.IsRejected(err) {
+		t.Errorf("one transaction above the limit: got %v, want the server's rejection", err)
+	}
+	if got := pgtest.Lines(t, db, slotsSQL); len(got) != 1 {
+		t.Errorf("the slots are %q", got)
 	}
 }
