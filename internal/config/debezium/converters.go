@@ -1,6 +1,7 @@
 package debezium
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
@@ -125,6 +126,11 @@ func (im *importer) readConverter(side string) bool {
 		im.converter(side, class, im.worker.under(name+"."))
 		return true
 	}
+	for s := range im.worker.under(name + ".").each {
+		if !im.given(name + "." + s.key) {
+			im.warnUnread(s.src, "the worker's configuration does not set "+name)
+		}
+	}
 	if side != "header" {
 		return im.given(name)
 	}
@@ -136,11 +142,19 @@ func (im *importer) readConverter(side string) bool {
 	return true
 }
 
+// warnUnread names a converter's setting that has no effect, unless the user has chosen to ignore it.
+func (im *importer) warnUnread(src options.Source, why string) {
+	if !slices.Contains(im.in.Ignore, src.Key) {
+		im.warn(src, "not imported, because %s. If the worker uses it, give the relay the same options, or records and partitions can change. "+
+			"To end this warning, add its name to %s", why, repair.Option("config.ignore"))
+	}
+}
+
 // refuseMissing says what decides where the worker does in Connect, and what the usual worker has.
 func (im *importer) refuseMissing(names []string) {
 	im.fail(options.Source{}, "%s: not set, so the connector inherits it from the Kafka Connect worker, whose configuration is missing. "+
 		"The debezium/connect image defaults to JsonConverter with schemas (see KEY_CONVERTER and VALUE_CONVERTER); to match that, add %s=json. "+
-		"Otherwise pass the worker's properties or compose file with a second %s",
+		"Otherwise pass the worker's properties or compose file with a second %s. Do not guess: another converter changes the records, and moves keys to other partitions",
 		strings.Join(names, " and "), joinOptions(names, "=json "), repair.Option("config"))
 }
 

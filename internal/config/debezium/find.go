@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
 
 // owner is whose configuration a map is.
@@ -69,11 +71,14 @@ type finder struct {
 	parts []part
 	err   error // the first that kept something from being read
 
+	unread []options.Source // converters' settings that belong to no part
+
 	expansion int // see maxExpansion
 }
 
 // take keeps a map if it configures somebody. Variables are taken by the option that each stands for.
 func (f *finder) take(name string, settings []setting) bool {
+	settings = f.expandWorkerBlock(settings)
 	p := part{owner: ownerOfAll(settings), name: name}
 	for _, s := range settings {
 		if variableName.MatchString(s.key) && s.missing == "" {
@@ -84,12 +89,22 @@ func (f *finder) take(name string, settings []setting) bool {
 		}
 	}
 	if p.owner == nobody {
+		for _, s := range settings {
+			f.noteUnread(s)
+		}
 		return false
 	}
 	p.name = cmp.Or(p.name, fmt.Sprintf("%s:%d", settings[0].src.Where, settings[0].src.Line))
 	for _, s := range settings {
 		if p.owner != connector && variableName.MatchString(s.key) {
-			if s.key = optionOf(s.key, p.owner); s.key == "" {
+			if converterLine.MatchString(s.value) {
+				f.unread = append(f.unread, s.src)
+			}
+			option := optionOf(s.key, p.owner)
+			if !converterProperty.MatchString(option) && !serverKey.MatchString(option) {
+				f.noteUnread(s)
+			}
+			if s.key = option; s.key == "" {
 				continue
 			}
 		}
@@ -208,6 +223,8 @@ func (f *finder) variables(n *yaml.Node) []setting {
 		}
 		if s.src.Key = s.key; variableName.MatchString(s.key) {
 			out = append(out, s)
+		} else if !strings.Contains(s.value, "\n") { // Several lines are read as an embedded file.
+			f.noteUnread(s)
 		}
 	}
 	return out

@@ -83,6 +83,9 @@ func (im *importer) collect() bool {
 		if f.err != nil {
 			im.fail(options.Source{Kind: options.File, Where: file.Name}, "%v", f.err)
 		}
+		for _, src := range slices.Compact(f.unread) {
+			im.warnUnread(src, "the relay reads no converter's setting in this form")
+		}
 		parts = append(parts, f.parts...)
 	}
 	var environ []setting
