@@ -39,7 +39,7 @@ func (s *Settings) declareKafkaSecurity(g *options.Group) {
 	g.String(&k.OAuth.TokenEndpointURL, "sasl.oauthbearer.token.endpoint.url", "", "`URL` of the OAuth token endpoint (client credentials grant), or file:///PATH of a file with the access token", options.Address())
 	g.String(&k.OAuth.ClientID, "sasl.oauthbearer.client.credentials.client.id", "", "OAuth client `id`")
 	g.Secret(&k.OAuth.ClientSecret, "sasl.oauthbearer.client.credentials.client.secret", "OAuth client secret")
-	g.String(&k.OAuth.AssertionFile, "sasl.oauthbearer.assertion.file", "", "`file` with a JWT that authenticates the OAuth client instead of its secret")
+	g.String(&k.OAuth.AssertionFile, "sasl.oauthbearer.assertion.file", "", "`file` with a JWT that authenticates the OAuth client instead of its secret", options.Path())
 	g.String(&k.OAuth.Scope, "sasl.oauthbearer.scope", "", "OAuth `scopes` to request")
 	options.Parsed(g, &k.OAuth.Extensions, "sasl.oauthbearer.extensions", "",
 		"comma-separated `name=value` SASL extensions; Confluent Cloud requires logicalCluster and identityPoolId", parseExtensions)
@@ -51,10 +51,10 @@ func (s *Settings) declareKafkaSecurity(g *options.Group) {
 // declareTLS adds Kafka's ssl.* options, which Confluent's converter repeats under a prefix.
 func declareTLS(g *options.Group, k *kafka.Security, prefix string) {
 	prefix += "ssl."
-	g.String(&k.SSLTruststoreLocation, prefix+"truststore.location", "", "PEM, JKS or PKCS#12 `file` with the CA certificates to trust instead of the system's")
+	g.String(&k.SSLTruststoreLocation, prefix+"truststore.location", "", "PEM, JKS or PKCS#12 `file` with the CA certificates to trust instead of the system's", options.Path())
 	g.Secret(&k.SSLTruststorePassword, prefix+"truststore.password", "password of a JKS or PKCS#12 trust store")
 	g.String(&k.SSLTruststoreCertificates, prefix+"truststore.certificates", "", "trusted CA certificates as `PEM` text", options.Redacted(redactPrivateKey))
-	g.String(&k.SSLKeystoreLocation, prefix+"keystore.location", "", "PEM, JKS or PKCS#12 `file` with the client's certificate chain and private key")
+	g.String(&k.SSLKeystoreLocation, prefix+"keystore.location", "", "PEM, JKS or PKCS#12 `file` with the client's certificate chain and private key", options.Path())
 	g.Secret(&k.SSLKeystorePassword, prefix+"keystore.password", "password of a JKS or PKCS#12 key store")
 	g.String(&k.SSLKeystoreCertificateChain, prefix+"keystore.certificate.chain", "", "certificate chain as `PEM` text", options.Redacted(redactPrivateKey))
 	g.Secret(&k.SSLKeystoreKey, prefix+"keystore.key", "private key as PEM text")

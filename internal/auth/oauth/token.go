@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"golang.org/x/oauth2"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // FileError means that a token file or an assertion file is unusable. It omits the content.
@@ -36,6 +38,9 @@ func filePath(endpoint string) string {
 }
 
 func readToken(path string) (string, error) {
+	if err := textfile.CheckPaths(path); err != nil {
+		return "", &FileError{"its file", err}
+	}
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return "", &FileError{path, err}

@@ -3,6 +3,7 @@
 package textfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,7 @@ const MaxSize = 4 << 20
 func Read(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(CheckPaths(path), err)
 	}
 	content, err := io.ReadAll(io.LimitReader(file, MaxSize+1))
 	if err := errors.Join(err, file.Close()); err != nil {

@@ -117,6 +117,7 @@ type Option struct {
 	show     func(string) string
 	syntax   valueSyntax
 	isName   bool // see VerbatimName
+	isPath   bool // see Path
 	source   Source
 	wrong    bool
 	lacks    bool // the text is no value yet

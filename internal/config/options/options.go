@@ -101,7 +101,7 @@ func New(program Program) *Set {
 		peerValues: map[string]string{},
 	}
 	g := s.Group("This program")
-	g.List(new([]string), configName, nil, "`file` of name=value lines, with the names of options or of their variables; can be repeated, and later files take precedence")
+	g.List(new([]string), configName, nil, "`file` of name=value lines, with the names of options or of their variables; can be repeated, and later files take precedence", Path())
 	g.Info(helpName, "print the common or all options, or a named one, and exit", s.help, "common", "all")
 	s.option(helpName).namesOption = func(name string) bool { return len(s.family(name)) > 0 }
 	g.Info("version", "print the version and exit", func(context.Context, *InfoError) (string, error) {

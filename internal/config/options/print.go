@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 )
 
@@ -104,6 +105,8 @@ func writeOrigins(b *strings.Builder, set []Setting) {
 		switch {
 		case s.Lacks:
 			text += "; replace the placeholder with its value"
+		case s.NotPath:
+			text += "; " + textfile.ErrNotPath.Error()
 		case s.Hidden:
 			text += "; secret: replace *** with its value"
 		}

@@ -119,6 +119,10 @@ func (w *fileWriter) assign(name string, o *Option, value string) {
 		w.write(o.fileLine(name, value))
 		return
 	}
+	if o.isPath {
+		w.withhold(name, "names no file and may be a secret, but a path is expected")
+		return
+	}
 	// Without its URL, a program would connect to the default server. So only the password is left out, if that is possible.
 	base, isURL := strings.CutSuffix(name, ".url")
 	if public, ok := withoutPassword(value); isURL && ok && o.show(public) == public && w.set.inFile(base+".password") != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // Kind says what kind of place a value came from.
@@ -68,6 +69,7 @@ type Setting struct {
 	Value    string // as it was written, secrets hidden
 	Hidden   bool   // a secret is hidden in the value
 	Lacks    bool   // the value is a placeholder that could not be resolved, and nothing is hidden in it
+	NotPath  bool   // the value should be a path, but looks like the file's content
 	Source   Source
 	Variable string // the environment variable that sets the option
 }
@@ -88,6 +90,7 @@ func (s *Set) Effective() []Setting {
 		if !o.info && !o.alias {
 			shown := o.show(o.text)
 			setting := Setting{Name: o.name, Value: shown, Hidden: shown != o.text, Lacks: o.lacks, Source: o.source, Variable: s.prefix + variable(o.name)}
+			setting.NotPath = o.holdsContent()
 			if o.lacks {
 				setting.Value = o.text
 			}
@@ -116,7 +119,11 @@ func configPaths(sources ...[]Assignment) []string {
 	for _, as := range sources {
 		var paths []string
 		for _, a := range as {
-			if a.Name == configName {
+			switch {
+			case a.Name != configName:
+			case strings.ContainsAny(a.Text, "=:") && textfile.IsContent(a.Text):
+				paths = append(paths, a.Text) // Split at its commas, a configuration would be repeated in the errors.
+			default:
 				paths = append(paths, SplitList(a.Text)...)
 			}
 		}

@@ -97,7 +97,7 @@ func SplitList(s string) []string {
 func (g *Group) Secret(dst *func() (string, error), name, what string) {
 	file := name + ".file"
 	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{Sensitive(), Verbatim()})
-	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, nil)
+	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, []Attr{pathUnless(textfile.MayBePassword)})
 	g.set.Rule(func() error {
 		text, path := g.set.option(name).text, g.set.option(file).text
 		*dst = nil
@@ -132,7 +132,7 @@ func Address() Attr {
 	return func(o *Option) {
 		o.show = func(text string) string {
 			plain, err := url.QueryUnescape(text)
-			if err == nil && address.MatchString(plain) && !secretInside.MatchString(plain) {
+			if err == nil && address.MatchString(plain) && !secretInside.MatchString(plain) && !fileInside.MatchString(plain) {
 				return text
 			}
 			return hide(text)
@@ -143,12 +143,17 @@ func Address() Attr {
 var (
 	address      = regexp.MustCompile(`^\s*(jdbc:)?[A-Za-z][\w+.-]*(://|\s*=)`)
 	secretInside = regexp.MustCompile(`(?is)://.*:.*@|(passw|pwd|secret|token)[\w.]*\s*=`)
+	// fileInside finds a key or a JWT in place of its path. In base64, DER begins with MI or MH, and PEM with LS0t.
+	fileInside = regexp.MustCompile(`-----BEGIN|ssl\w+\s*=\s*'?(M[HI]|LS0t)[\w+/ ]{40}|file:/*eyJ`)
 )
 
 // ReadSecret returns the content of an option's file less one newline at its end, which editors and echo put there. An empty
 // file is an error: it is more likely a mount that went wrong than an empty password.
 func ReadSecret(option, path string) (string, error) {
 	content, err := textfile.Read(path)
+	if err != nil && textfile.MayBePassword(path) {
+		err = textfile.ErrNotPath
+	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", repair.Option(option), err)
 	}

@@ -1,10 +1,13 @@
 package otlp
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"os"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // newTLSConfig reads the PEM files that the variables CERTIFICATE, CLIENT_CERTIFICATE and CLIENT_KEY name.
@@ -13,7 +16,7 @@ func newTLSConfig(env environment, signal string) (*tls.Config, error) {
 	if name := env.exporterVariable(signal, "CERTIFICATE"); env[name] != "" {
 		pem, err := os.ReadFile(env[name])
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, fmt.Errorf("%s: %w", name, cmp.Or(textfile.CheckPaths(env[name]), err))
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
@@ -28,7 +31,7 @@ func newTLSConfig(env environment, signal string) (*tls.Config, error) {
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(env[certificate], env[key])
 		if err != nil {
-			return nil, fmt.Errorf("%s and %s: %w", certificate, key, err)
+			return nil, fmt.Errorf("%s and %s: %w", certificate, key, cmp.Or(textfile.CheckPaths(env[certificate], env[key]), err))
 		}
 		return &pair, nil
 	}

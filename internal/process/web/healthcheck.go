@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // askTimeout bounds one question. The endpoint answers from memory, so a second is long; Docker's default is 30 s.
@@ -66,6 +68,9 @@ const maxAnswer = 4 << 10
 func scheme(file string) (string, error) {
 	if file == "" {
 		return "http", nil
+	}
+	if err := textfile.CheckPaths(file); err != nil {
+		return "", fmt.Errorf("web.config.file: %w", err)
 	}
 	var config struct {
 		TLS *yaml.Node `yaml:"tls_server_config"`

@@ -41,7 +41,7 @@ type Config struct {
 // Declare declares the options of the endpoint. address is the default.
 func (c *Config) Declare(g *options.Group, address string) {
 	g.String(&c.ListenAddress, "web.listen-address", address, "`host:port` for /metrics, /livez, /readyz and /status", options.NotEmpty())
-	g.String(&c.ConfigFile, "web.config.file", "", "`file` that enables TLS and basic authentication, in the Prometheus exporter-toolkit format")
+	g.String(&c.ConfigFile, "web.config.file", "", "`file` that enables TLS and basic authentication, in the Prometheus exporter-toolkit format", options.Path())
 	g.Bool(&c.PProf, "web.pprof", false, "serve pprof profiles under /debug/pprof/")
 }
 

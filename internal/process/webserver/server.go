@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/process/systemd"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
 )
@@ -62,6 +63,9 @@ func New(config web.Config, reg *prometheus.Registry) *Server {
 // Listen opens the address. It is separate from Run so that a daemon finds out before it starts its work that the
 // port is taken, or ConfigFile wrong.
 func (s *Server) Listen(ctx context.Context) error {
+	if err := textfile.CheckPaths(s.config.ConfigFile); err != nil {
+		return fmt.Errorf("web.config.file: %w", err)
+	}
 	if err := toolkit.Validate(s.config.ConfigFile); err != nil {
 		return fmt.Errorf("web.config.file %s: %w", s.config.ConfigFile, err)
 	}
