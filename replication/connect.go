@@ -247,6 +247,9 @@ func authHint(config *pgx.ConnConfig, err error) (hint string, lines []string) {
 	}
 	line := fmt.Sprintf("%s %q %q CLIENT-ADDRESS scram-sha-256", kind, config.Database, config.User) // replication of a database matches it, too
 	switch {
+	case pgsession.RejectedByPooler(err):
+		return textfile.SecretHint(config.Password) + fmt.Sprintf("; the pooler rejected the login: check the configured credentials, "+
+			"and that its user list (PgBouncer's auth_file or auth_query) has role %q with the same password as PostgreSQL", config.User), nil
 	case strings.Contains(pg.Message, "does not exist"): // FATAL: role "x" does not exist
 		return fmt.Sprintf("; create the role %q with %s, or set another with %s or in %s",
 			config.User, repair.SetupCommand(), repair.Option("database.user"), repair.Option("database.url")), nil

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Class says who can mend an error.
@@ -109,6 +110,8 @@ func judge(err error) verdict {
 		return verdict{problem.Class, problem.Reason}
 	case len(joined(err)) > 1:
 		return byAnswers(joined(err))
+	case pgsession.RejectedByPooler(err): // Transient, because a pooler may get its user list after the relay has started.
+		return verdict{Transient, repair.ReasonAuth}
 	case errors.As(err, &pg):
 		return bySQLState(pg.Code)
 	case errors.As(err, &parse):

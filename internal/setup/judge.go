@@ -122,6 +122,10 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
 			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, password.Hint(role.Password), replication.Quote(role.Name)))
 	}
+	if pgsession.RejectedByPooler(err) {
+		j.report.Warning("the " + program + " cannot log in, and the setup does not configure the pooler: " + err.Error())
+		return false, nil
+	}
 	j.report.Warning("the " + program + " cannot log in from this host, and the setup does not change pg_hba.conf: " + err.Error())
 	return false, ctx.Err()
 }

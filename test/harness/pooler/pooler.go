@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,14 +43,21 @@ func Start(t testing.TB, server *pgserver.Server) (dsn func(database string) str
 	return start(t, "pgbouncer", server, Transaction)
 }
 
-func start(t testing.TB, program string, server *pgserver.Server, mode Mode) (dsn func(database string) string) {
+// StartWithoutUsers is Start for a PgBouncer with this auth_type and an empty user list, which rejects every login.
+func StartWithoutUsers(t testing.TB, server *pgserver.Server, authType string) (dsn func(database string) string) {
+	t.Helper()
+	return start(t, "pgbouncer", server, Transaction, "auth_type = "+authType, "auth_file = "+os.DevNull)
+}
+
+func start(t testing.TB, program string, server *pgserver.Server, mode Mode, overrides ...string) (dsn func(database string) string) {
 	t.Helper()
 	ports, err := freeport.Pick(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "pgbouncer.ini")
-	if err := os.WriteFile(file, fmt.Appendf(nil, settings, server.Port(), ports[0], mode, poolSize), 0o600); err != nil {
+	text := fmt.Sprintf(settings, server.Port(), ports[0], mode, poolSize) + strings.Join(overrides, "\n") + "\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-q", file}
