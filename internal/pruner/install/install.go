@@ -32,6 +32,7 @@ func GrantSQL(privileges string, table replication.Name, role string) string {
 // OptionalGrant is a privilege without which the pruner is still safe, but may keep more rows.
 // An administrator who is not a superuser may be unable to grant it.
 type OptionalGrant struct {
+	Name    string
 	SQL     string
 	HeldSQL string // an expression that is true if the role has the privilege
 	Purpose string // completes "the privilege ..."
@@ -42,10 +43,12 @@ type OptionalGrant struct {
 func OptionalGrants(role string) []OptionalGrant {
 	const reset = "pg_catalog.pg_stat_reset_replication_slot(text)"
 	return []OptionalGrant{{
+		Name:    "pg_read_all_stats",
 		SQL:     "GRANT pg_read_all_stats TO " + replication.Quote(role),
 		HeldSQL: "pg_catalog.pg_has_role(" + replication.Literal(role) + ", 'pg_read_all_stats', 'USAGE')",
 		Purpose: "shows which publication each slot streams, and long-running transactions, but also the queries of all other roles",
 	}, {
+		Name:    "EXECUTE on pg_stat_reset_replication_slot",
 		SQL:     "GRANT EXECUTE ON FUNCTION " + reset + " TO " + replication.Quote(role),
 		HeldSQL: "pg_catalog.has_function_privilege(" + replication.Literal(role) + ", '" + reset + "', 'EXECUTE')",
 		Purpose: "identifies a slot across restarts on PostgreSQL 15 and later, so that fewer rows are kept",

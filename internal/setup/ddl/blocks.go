@@ -15,6 +15,9 @@ import (
 // UnsentRowsCode is the SQLSTATE of a warning about rows that will not be sent.
 const UnsentRowsCode = "01OR1"
 
+// GrantCode is the SQLSTATE of the message about a privilege that a script grants only for some kinds of table.
+const GrantCode = "01OR2"
+
 // Each of these PL/pgSQL blocks is idempotent, and handles the table in the variable outbox_name.
 var (
 	//go:embed table.sql
@@ -137,6 +140,7 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$grantee", replication.Literal(s.Role),
 		"$name", replication.Literal(s.Name),
 		"$hazard", replication.Literal(repair.ColumnHazard),
+		"$granted", replication.Literal(GrantCode),
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,
 		"$invalidated", dbstate.SlotInvalidatedSQL,

@@ -86,14 +86,25 @@ func (s *Setup) SQL() ([]string, error) {
 		statements = append(statements, "-- Set up the outbox. If a lock times out, run the script again.\n"+s.forEach(group, Never, blocks...))
 	}
 	if len(indexes) > 0 {
-		statements = append(statements, "-- A concurrent build waits for older transactions.\nSET lock_timeout = '"+ConcurrentLockTimeout+"';")
+		statements = append(statements, "-- A concurrent build waits for older transactions. Limit that wait if psql is connected directly,\n"+
+			"-- because a pooler would pass the setting on to its other clients.\n"+ifDirect("SET lock_timeout = '"+ConcurrentLockTimeout+"'"))
 		statements = append(statements, indexes...)
-		statements = append(statements, "-- The remaining statement sets its own timeout.\nRESET lock_timeout;")
+		statements = append(statements, "-- The remaining statement sets its own timeout.\n"+ifDirect("RESET lock_timeout"))
 	}
 	for group := range slices.Chunk(names, perStatement) {
 		statements = append(statements, "-- Complete the outbox.\n"+s.forEach(group, Never, skippedBlock, index("EXCEPTION", "this script again")))
 	}
 	return statements, nil
+}
+
+// ifDirect runs a statement only in a backend that psql itself has started. A pooler starts its backends without a name
+// or under its own, and passes a client's name on with SET, which leaves reset_val alone.
+func ifDirect(statement string) string {
+	return do(`BEGIN
+    IF (SELECT reset_val = 'psql' FROM pg_catalog.pg_settings WHERE name = 'application_name') THEN
+        ` + statement + `;
+    END IF;
+END`)
 }
 
 // upgradeProgress locks the progress table only if it lacks a column.

@@ -41,6 +41,8 @@ $survey    EXECUTE format('LOCK TABLE %s IN %s EXCLUSIVE MODE', target, CASE WHE
             EXECUTE format('CREATE SEQUENCE %1$s; ALTER SEQUENCE %1$s OWNER TO %4$s; ALTER SEQUENCE %1$s OWNED BY %2$s.%3$I; '
                 'GRANT USAGE ON SEQUENCE %1$s TO PUBLIC; ALTER TABLE %2$s ALTER COLUMN %3$I SET DEFAULT nextval(%1$L)',
                 counter, outbox_name, $attribute, (SELECT relowner::regrole FROM pg_class WHERE oid = target));
+            RAISE INFO 'granting USAGE on sequence % to PUBLIC, so that every writer of % can still insert', counter, outbox_name
+                USING ERRCODE = $granted;
         ELSE
             EXECUTE format('ALTER TABLE %1$s ALTER COLUMN %2$I DROP DEFAULT; '
                 'ALTER TABLE %1$s ALTER COLUMN %2$I ADD GENERATED ALWAYS AS IDENTITY', target, $attribute);

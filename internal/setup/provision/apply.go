@@ -171,8 +171,11 @@ func (r *runner) dial(ctx context.Context) (*pgx.Conn, error) {
 }
 
 func (r *runner) notice(_ *pgconn.PgConn, notice *pgconn.Notice) {
-	if notice.Code == ddl.UnsentRowsCode {
+	switch notice.Code {
+	case ddl.UnsentRowsCode:
 		r.report.Warning(notice.Message + ". " + notice.Hint)
+	case ddl.GrantCode:
+		r.report.Note(notice.Message)
 	}
 }
 
@@ -281,7 +284,15 @@ func (r *runner) execute(ctx context.Context, step *Step) error {
 	return err
 }
 
+// executeConcurrently runs a statement that cannot be in a transaction, so that only a setting of the session can limit
+// its waits. Behind a pooler, that setting would stay on a backend that the application uses next.
 func (r *runner) executeConcurrently(ctx context.Context, sql string) error {
+	if !pgsession.Direct(r.conn.PgConn()) {
+		r.tell(r.report.Note, []string{"through a pooler, the index is built with the role's own lock_timeout and statement_timeout. " +
+			"It waits for older transactions, but blocks no writer. If it times out, give " + repair.SetupURL() + " the server's direct address"})
+		_, err := r.conn.Exec(ctx, sql)
+		return err
+	}
 	if _, err := r.conn.Exec(ctx, "SET lock_timeout = '"+ddl.ConcurrentLockTimeout+"'"); err != nil {
 		return err
 	}

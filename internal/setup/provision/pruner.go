@@ -103,11 +103,12 @@ func (p *planner) planOptionalGrants() {
 			continue
 		}
 		if p.isApplication(p.pruner.Name) {
-			p.warn("%v", repair.ForEveryUser(fmt.Errorf("the application's role %s is to get the privilege that %s", p.pruner.Name, grant.Purpose)))
+			p.warn("%v", repair.ForEveryUser(fmt.Errorf("the application's role %s is to get %s, which %s", p.pruner.Name, grant.Name, grant.Purpose)))
 		}
 		const without = "the pruner may keep more rows"
 		step := &Step{ifDenied: fmt.Errorf("%s without a privilege that %s; a superuser can run: %s", without, grant.Purpose, grant.SQL)}
-		step.addChange(Change{Kind: Grant, Text: "give role " + p.pruner.Name + " the privilege that " + grant.Purpose, without: without}, grant.SQL)
+		text := fmt.Sprintf("grant %s to %s, for the pruner; it %s", grant.Name, p.pruner.Name, grant.Purpose)
+		step.addChange(Change{Kind: Grant, Text: text, without: without}, grant.SQL)
 		p.plan.add(step)
 	}
 }

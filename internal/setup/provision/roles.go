@@ -37,11 +37,11 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 			"its password stops working once it is a member", wanted.Name)), "GRANT rds_iam TO "+name))
 	case exists:
 	case wanted.IAM:
-		step.add(CreateRole, "create role "+wanted.Name+" as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
+		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
 	case wanted.Password == "":
-		step.add(CreateRole, "create role "+wanted.Name+" without a password", "CREATE ROLE "+name+" LOGIN")
+		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, but without a password", "CREATE ROLE "+name+" LOGIN")
 	default:
-		step.add(CreateRole, "create role "+wanted.Name+" with the configured password", "CREATE ROLE "+name+" LOGIN")
+		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN and the configured password", "CREATE ROLE "+name+" LOGIN")
 		step.passwords = append(step.passwords, wanted)
 	}
 }
