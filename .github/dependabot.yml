@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directory: /
+    directories: [/, /test/libraries] # the second depends on the first, so they must be updated together
     schedule: { interval: weekly }
     groups:
       modules: { patterns: ["*"] }
