@@ -110,6 +110,7 @@ func auditedDatabase(ctx context.Context, s *settings.Settings, where string) (v
 		Recover:     recovers,
 		Routing:     &config.Options,
 		Registry:    config.Registry,
+		Envelope:    envelopeFormat(s),
 		TimeColumn:  s.Verify.TimeColumn,
 		Wait:        s.Verify.Wait,
 	}, nil

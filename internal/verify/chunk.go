@@ -8,7 +8,7 @@ import (
 	"sort"
 )
 
-// event is what an audit keeps of a row: 80 bytes, without pointers and without anything of its payload but hashes.
+// event is what an audit keeps of a row: 88 bytes, without pointers and without anything of its payload but hashes.
 type event struct {
 	id         uint64 // hash of the id header
 	key        uint64 // hash of topic and key
@@ -18,7 +18,7 @@ type event struct {
 	txn        uint32
 	created    uint32
 	target     uint32 // index into audit.targets
-	deadLetter uint32 // hash of the dead letter that it would have
+	deadLetter deadLetterForms
 	sighting
 }
 

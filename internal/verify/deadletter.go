@@ -19,6 +19,7 @@ type deadLetter struct {
 	asRecord    uint32 // its hash, if it is a rejected record
 	asRow       uint32 // and if it is an unroutable row
 	foreign     bool   // its headers name another relay, which shares the topic
+	versioned   bool   // see avroSchemas.dependsOnVersion
 }
 
 func (m *matcher) newDeadLetter(p kafkaread.Partition, offset int64, rec *router.Record) deadLetter {
@@ -76,7 +77,9 @@ func (a *audit) readDeadLetters(ctx context.Context) error {
 		err = a.cfg.Kafka.Read(ctx, p, offsets, func(fetched kafkaread.Record) error {
 			a.meter.countRecord()
 			if convert(fetched, &rec); rec.ID() != nil {
-				a.addDeadLetter(a.newDeadLetter(p, fetched.Offset, &rec), reasonOf(&rec))
+				d := a.newDeadLetter(p, fetched.Offset, &rec)
+				d.versioned = a.avro.dependsOnVersion(&rec)
+				a.addDeadLetter(d, reasonOf(&rec))
 			}
 			return a.spill.failure()
 		})
@@ -114,6 +117,9 @@ func (a *audit) matchDeadLetter(d *deadLetter, reason string) {
 			a.followDeadLetter(e, d)
 		case !d.foreign:
 			a.changedDeadLetter, e.corrected = true, !a.sharedIDs
+			if d.versioned && !e.found() {
+				e.match = otherSchema
+			}
 		}
 		if a.located != nil {
 			a.located.addDeadLetter(int(e.row), d.location(kafkaread.Partition{Topic: a.cfg.DeadLetterTopic, ID: int32(d.partition)}), reason)
@@ -143,11 +149,11 @@ func (a *audit) assignDeadLetter(d *deadLetter) {
 
 // standsFor compares a dead letter with the topic and the deadLetterOf a row that has its id. Ids are unique only within a
 // table, so the content must match too, and the topic if the dead letter names a valid one.
-func (m *matcher) standsFor(d *deadLetter, topic string, content uint32) bool {
+func (m *matcher) standsFor(d *deadLetter, topic string, forms deadLetterForms) bool {
 	if d.intended != 0 && topic != "" && m.hasher.topic(topic) != d.intended {
 		return false
 	}
-	return content == d.asRecord || content == d.asRow
+	return forms.encoded == d.asRecord || forms.encoded == d.asRow || forms.readable == d.asRecord
 }
 
 // ownersOf returns the events that a dead letter may stand for.
@@ -175,28 +181,40 @@ func (a *audit) undeliveredWithID(id uint64) (events []*event) {
 	return events
 }
 
-// deadLetterOf returns the hash of the dead letter that a row would have.
-func (m *matcher) deadLetterOf(row *Row) uint32 {
-	switch {
-	case row.Record != nil:
-		return m.hasher.rejectedRecord(row.Record)
-	case row.InvalidTopic != nil:
-		return m.hasher.rejectedRecord(row.InvalidTopic)
+// deadLetterForms has the hashes of the dead letters that a row can have. They differ only with Avro.
+type deadLetterForms struct {
+	encoded  uint32
+	readable uint32 // if the registry has rejected its schema
+}
+
+func onlyForm(hash uint32) deadLetterForms { return deadLetterForms{encoded: hash, readable: hash} }
+
+func (m *matcher) deadLetterOf(row *Row) deadLetterForms {
+	rec, unconverted := row.Record, &row.unconverted
+	if rec == nil {
+		rec, unconverted = row.InvalidTopic, row.InvalidTopic
 	}
-	return m.hasher.rejectedRow(row.DeadLetter, m.cfg.EventColumns)
+	if rec == nil {
+		return onlyForm(m.hasher.rejectedRow(row.DeadLetter, m.cfg.EventColumns))
+	}
+	forms := onlyForm(m.hasher.rejectedRecord(rec))
+	if avro := row.Table.avro; avro != nil {
+		forms.readable = m.hasher.rejectedRecord(avro.readable(*unconverted))
+	}
+	return forms
 }
 
 // rejectedRecord hashes the dead letter of a routed record. It omits Avro's schema ids, which a
 // record lacks if the registry rejected it.
 func (h hasher) rejectedRecord(rec *router.Record) uint32 {
 	unframed := func(data []byte) []byte {
-		if len(data) >= schema.FrameSize && data[0] == 0 {
+		if isFramed(data) {
 			return data[schema.FrameSize:]
 		}
 		return data
 	}
 	value := h.chain(0, unframed(rec.Value))
-	if h.envelope != NoEnvelope {
+	if h.envelope == JSONEnvelope {
 		value = h.value(rec.Value)
 	}
 	return uint32(h.chain(value, unframed(rec.Key)))

@@ -1,10 +1,6 @@
 package verify
 
-import (
-	"bytes"
-
-	"github.com/outbox-relay/outbox-relay/schema"
-)
+import "bytes"
 
 // Envelope is the format of values that are envelopes. An envelope's schema is named after the first
 // aggregate type since the sender started, so that name is not compared.
@@ -13,16 +9,13 @@ type Envelope int
 // The formats.
 const (
 	NoEnvelope   Envelope = iota
-	AvroEnvelope          // the schema id stands for the name
+	AvroEnvelope          // the fingerprint of its schema omits the name
 	JSONEnvelope          // the value may embed its schema
 )
 
 // cutName returns the parts of a value before and after its schema's name.
 func (e Envelope) cutName(value []byte) (before, after []byte) {
-	switch {
-	case e == AvroEnvelope && len(value) >= schema.FrameSize:
-		return nil, value[schema.FrameSize:]
-	case e == JSONEnvelope && bytes.HasPrefix(value, []byte(`{"schema":{`)):
+	if e == JSONEnvelope && bytes.HasPrefix(value, []byte(`{"schema":{`)) {
 		return cutJSONSchemaName(value)
 	}
 	return nil, value

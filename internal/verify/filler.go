@@ -43,7 +43,8 @@ func (d *Database) unlistFillerOf(ctx context.Context, t *sourceTable, index *co
 		index.meter.countRow()
 		id := index.hasher.id(row.idHeader())
 		byID.add(row, index.byID[id])
-		byContent.add(row, index.byContent[id^uint64(index.deadLetterOf(row))])
+		forms := index.deadLetterOf(row)
+		byContent.add(row, cmp.Or(index.byContent[id^uint64(forms.encoded)], index.byContent[id^uint64(forms.readable)]))
 		return nil
 	})
 	if err != nil {

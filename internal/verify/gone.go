@@ -74,7 +74,7 @@ func (r *Redrive) removeDelivered(ctx context.Context, found orphans, topic stri
 	var rec router.Record
 	meter := newMeter(r.cfg.Progress)
 	delivered := func(o orphan) bool {
-		return r.standsFor(&o.deadLetter, topic, r.hasher.rejectedRecord(&rec)) || (rec.Header(ResentHeader) != nil && r.hasher.id(rec.Key) == o.key)
+		return r.standsFor(&o.deadLetter, topic, onlyForm(r.hasher.rejectedRecord(&rec))) || (rec.Header(ResentHeader) != nil && r.hasher.id(rec.Key) == o.key)
 	}
 	for _, p := range partitions {
 		offsets, err := r.cfg.Kafka.Offsets(ctx, p)

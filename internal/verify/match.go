@@ -31,6 +31,7 @@ type match uint8
 const (
 	noRecord     match = iota
 	onlyID             // the row or the options have changed, or the record belongs to another table's row
+	otherSchema        // it may be correct, but has an Avro schema with which the audit cannot encode the row
 	otherHeaders       // key and value are equal, but a header was added to the options or removed from them
 	identical
 )
@@ -43,6 +44,13 @@ func (c content) compare(record content) match {
 		return otherHeaders
 	}
 	return onlyID
+}
+
+// mayEqual reports that a record differs from an event at most in the parts that cannot be compared.
+func (r *record) mayEqual(e *event, nullKey uint64) bool {
+	sameKey := r.key == e.key || (r.key == nullKey && e.key == nullKey^e.id)
+	changedHeader := r.content.headerNames == e.content.headerNames && r.content.headerValues != e.content.headerValues
+	return !changedHeader && (r.incomparable.key || (r.incomparable.value && sameKey))
 }
 
 // delivered is the rule by which an audit and a redrive decide that an event need not be sent. Its id is not enough,

@@ -10,12 +10,13 @@ import (
 
 // record is what an audit keeps of a Kafka record until it is matched: 64 bytes, without pointers.
 type record struct {
-	id      uint64
-	key     uint64
-	number  uint64 // counts the records that were read, from 1
-	content content
-	context contextHeaders
-	place   recordPlace
+	id           uint64
+	key          uint64
+	number       uint64 // counts the records that were read, from 1
+	content      content
+	context      contextHeaders
+	incomparable incomparable
+	place        recordPlace
 }
 
 // recordPlace is a Location without pointers.
@@ -90,7 +91,11 @@ func (a *audit) readPartition(ctx context.Context, t *topic, p *partition) error
 		unaccounted--
 		p.next = fetched.Offset + 1
 		convert(fetched, &rec)
-		a.addRecord(t, p, fetched.Offset, &rec)
+		parts, err := a.avro.prepareRecord(ctx, t.Topic, &rec)
+		if err != nil {
+			return err
+		}
+		a.addRecord(t, p, fetched.Offset, &rec, parts)
 		return a.spill.failure()
 	})
 	switch {
@@ -127,7 +132,7 @@ func convert(fetched kafkaread.Record, rec *router.Record) {
 	}
 }
 
-func (a *audit) addRecord(t *topic, p *partition, offset int64, rec *router.Record) {
+func (a *audit) addRecord(t *topic, p *partition, offset int64, rec *router.Record, parts incomparable) {
 	a.meter.countRecord()
 	t.records++
 	a.recordsRead++
@@ -145,6 +150,9 @@ func (a *audit) addRecord(t *topic, p *partition, offset int64, rec *router.Reco
 		p.edge.noteTimestamp(rec.Timestamp)
 	}
 	r.id, r.content, r.context = a.hasher.id(id), a.hasher.content(rec), contextHeadersOf(rec)
+	if a.redrive == nil { // In doubt, a redrive sends a duplicate.
+		r.incomparable = parts
+	}
 	if a.spill != nil {
 		a.spill.records.add(bucketOf(r.id), r)
 	} else {
@@ -185,6 +193,9 @@ func (a *audit) matchRecord(r *record) {
 	}
 	if e.match != identical {
 		e.match = max(e.match, e.content.compare(r.content))
+		if e.match == onlyID && r.mayEqual(e, a.hasher.key(t, nil)) {
+			e.match = otherSchema
+		}
 		a.sampleDifference(t, e, at)
 	}
 	if a.located != nil {
@@ -213,11 +224,11 @@ func (a *audit) eventFor(t *topic, r *record) *event {
 func (a *audit) sampleDifference(t *topic, e *event, at recordPlace) {
 	const spares = 10_000
 	_, sampled := a.differences[e.row]
-	switch {
-	case e.match == identical && sampled:
+	switch differs := e.match != identical && e.match != otherSchema; {
+	case !differs && sampled:
 		delete(a.differences, e.row)
 		t.samples--
-	case e.match != identical && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
+	case differs && !sampled && (t.samples < maxExamples || len(a.differences) < spares):
 		a.differences[e.row] = at
 		t.samples++
 	}
@@ -229,8 +240,9 @@ func (a *audit) digestAt(ctx context.Context, at recordPlace) (d digest, err err
 	err = a.cfg.Kafka.Read(ctx, p, kafkaread.Range{Start: at.offset, End: at.offset + 1}, func(fetched kafkaread.Record) error {
 		var rec router.Record
 		convert(fetched, &rec)
+		_, err := a.avro.prepareRecord(ctx, p.Topic, &rec)
 		d = a.hasher.digest(&rec)
-		return nil
+		return err
 	})
 	return d, err
 }

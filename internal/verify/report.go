@@ -33,6 +33,7 @@ const (
 	Unconfirmed     Reason = "unconfirmed"
 	OpenTransaction Reason = "open_transaction"
 	Unroutable      Reason = "unroutable"
+	SchemaVersion   Reason = "schema_version"
 )
 
 // Counts are the numbers of rows by result, followed by numbers of records.

@@ -27,6 +27,8 @@ type Table struct {
 	KeyColumn      string
 	PositionColumn string
 	TimeColumn     string
+
+	avro *avroSchemas // shared by all tables; nil without Avro
 }
 
 // insertOrder approximates the order of insertion from system columns.

@@ -19,6 +19,8 @@ var reasonHelp = map[Reason]string{
 	Unconfirmed:     "their delivery is not confirmed yet; let the relay or the connector run until it has caught up, or raise -verify.wait",
 	OpenTransaction: "an open Kafka transaction hides the end of the topic; verify again once it has ended",
 	Unroutable:      "they cannot be routed with these options and are not in the dead-letter topic; -resend reports the cause",
+	SchemaVersion: "Kafka has them, but with an Avro schema that is not the subject's current one, or that the relay may not read, " +
+		"so their content was not compared; after a new version, restart the relay and select the rows that were written since",
 }
 
 // Text writes the report for an operator.

@@ -18,6 +18,7 @@ const (
 	pending
 	behindOpenTransaction
 	unroutable
+	otherSchemaVersion
 	verdictCount
 )
 
@@ -44,6 +45,7 @@ var verdictNames = [verdictCount]struct {
 	pending:               {Undecidable, Unconfirmed},
 	behindOpenTransaction: {Undecidable, OpenTransaction},
 	unroutable:            {Undecidable, Unroutable},
+	otherSchemaVersion:    {Undecidable, SchemaVersion},
 }
 
 // verdicts has the verdict of each row, by scan order. It stores half a byte per row, and only for the pages of rows
@@ -133,6 +135,8 @@ func judgeEvent(t *topic, e *event) verdict {
 		return matching
 	case e.match.delivered():
 		return differentHeaders
+	case e.match == otherSchema:
+		return otherSchemaVersion
 	case e.deadLettered:
 		return deadLettered
 	case e.found():

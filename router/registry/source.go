@@ -182,13 +182,17 @@ func parse(text string) (*avro.Schema, error) { return avro.Parse(text, avro.Wit
 // readable is a key or value for people, who have no schema for it: a text as it is,
 // anything else as JSON.
 func readable(data []byte, of *schema.Registered) []byte {
-	switch {
-	case data == nil || of == nil:
+	if data == nil || of == nil {
 		return data
-	case of.Text == `"bytes"`:
+	}
+	return readableWith(parse, data, of.Text)
+}
+
+func readableWith(parse func(string) (*avro.Schema, error), data []byte, schemaText string) []byte {
+	if schemaText == `"bytes"` {
 		return data[schema.FrameSize:]
 	}
-	s, err := parse(of.Text)
+	s, err := parse(schemaText)
 	if err != nil {
 		return data
 	}
