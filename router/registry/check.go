@@ -57,7 +57,7 @@ func (s *side) writable(ctx context.Context, client *sr.Client) error {
 		return nil
 	}
 	if mode := client.Mode(ctx)[0]; mode.Err == nil && mode.Mode == sr.ModeReadOnly {
-		return errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or set auto.register.schemas=false")
+		return errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or, if it already has the schema of every event, set auto.register.schemas=false")
 	}
 	return nil
 }

@@ -58,12 +58,13 @@ func (s *side) classify(subject string, err error) error {
 		return err
 	case response.StatusCode == http.StatusConflict:
 		return &RefusedError{subject, fmt.Errorf("%w; if only some objects of an expanded array have a field, set %s; "+
-			"otherwise relax the subject's compatibility level (PUT /config/%s); see docs/avro.md#schema-changes",
+			"otherwise correct the payload, or relax the subject's compatibility level (PUT /config/%s) "+
+			"only if every consumer can read both schemas; see docs/avro.md#schema-changes",
 			err, repair.Setting("debezium.compatibility", "3.8"), url.PathEscape(subject))}
 	case response.StatusCode == http.StatusUnprocessableEntity && response.ErrorCode != codeReadOnly:
 		return &RefusedError{subject, err}
 	case isNotFound(err) && !s.AutoRegister:
-		return &RefusedError{subject, fmt.Errorf("%w; register it, or set auto.register.schemas=true", err)}
+		return &RefusedError{subject, fmt.Errorf("%w; register a schema for these events under that subject", err)}
 	}
 	return err
 }

@@ -92,5 +92,6 @@ func (r *Registry) invalidate(cached cachedID, answers []*answer) {
 	r.mu.Unlock()
 	r.observe("lost")
 	r.log.Error().Str("registry", cached.side.String()).Str("subject", answers[0].subject).Int("schema_id", cached.id).
-		Msg("schema registry lost a schema, so consumers cannot decode records with its id; restore the registry or resend those events")
+		Msg("schema registry lost a schema, so consumers may decode records to wrong values; " +
+			"stop the consumers and all relays before you restore it, and follow docs/runbook.md#outboxrelayschemalost")
 }

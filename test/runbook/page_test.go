@@ -75,11 +75,14 @@ func parsePage(text string) []*section {
 	return sections
 }
 
+// lostSchema is the procedure that test/registry executes, because it needs a schema registry.
+const lostSchema = "OutboxRelaySchemaLost"
+
 // unexecuted returns the headings that have code, but no entry in procedures.
 func unexecuted(sections []*section) (headings []string) {
 	seen := map[string]bool{}
 	for _, s := range sections {
-		tested := procedures[s.heading] != nil || s.heading == recoverySetup
+		tested := procedures[s.heading] != nil || s.heading == recoverySetup || s.heading == lostSchema
 		if len(s.blocks) > 0 && (!tested || seen[s.heading]) {
 			headings = append(headings, s.heading)
 		}

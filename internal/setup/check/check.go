@@ -14,6 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/registryview"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -86,8 +87,22 @@ func (n *notes) schemas(ctx context.Context, records []router.Record) {
 			continue
 		}
 		topic := v.Subject[:strings.LastIndex(v.Subject, "-")] // followed by -key or -value
-		n.judgeAsOwned(topic, func() { n.judge(".subject", v.Err, "%s accepts the schema", v.Subject) })
+		outcome := "accepts the schema"
+		if n.dependsOnEvents(v.Subject, records) {
+			outcome = "exists; whether an event fits it depends on that event, and was not checked"
+		}
+		n.judgeAsOwned(topic, func() { n.judge(".subject", v.Err, "%s %s", v.Subject, outcome) })
 	}
+}
+
+// dependsOnEvents reports that the tables do not show whether a subject accepts their events. An expanded payload has a schema
+// of its own, and use.latest.version converts each value.
+func (n *notes) dependsOnEvents(subject string, records []router.Record) bool {
+	key, value := registryview.Of(n.Registry)
+	if strings.HasSuffix(subject, "-key") {
+		return len(records) == 0 || key.UsesLatest()
+	}
+	return len(records) == 0 || value.UsesLatest() || slices.ContainsFunc(records, func(r router.Record) bool { return r.ValueSchema == nil })
 }
 
 // notes collects the findings of one side.
