@@ -25,10 +25,6 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 	if len(published) == 0 {
 		return nil, nil
 	}
-	tables, err := dbstate.Describe(ctx, conn, published, dbstate.Details{Access: true})
-	if err != nil {
-		return nil, err
-	}
 	var rows []progress.Listing
 	locked, err := pinnedsql.UnlessLocked(ctx, conn, func() (err error) {
 		rows, err = cfg.progressRows(ctx, conn)
@@ -37,13 +33,26 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 	if err != nil {
 		return nil, err
 	}
+	isTracked := func(oid uint32) bool {
+		return slices.ContainsFunc(rows, func(row progress.Listing) bool { return row.OID == oid })
+	}
+	marked, err := dbstate.Marked(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	if !locked { // A publication of all tables can have thousands, and the watch repeats this every few seconds.
+		published = slices.DeleteFunc(published, func(r dbstate.Relation) bool { return !isTracked(r.OID) && !marked[r.OID] && r.Name != defaultOutbox })
+	}
+	tables, err := dbstate.Describe(ctx, conn, published, dbstate.Details{Access: true})
+	if err != nil {
+		return nil, err
+	}
 	slot, _ := f.scope.Slot()
 	var roots []dbstate.Relation
 	for _, t := range tables {
-		tracked := slices.ContainsFunc(rows, func(row progress.Listing) bool { return row.OID == t.OID })
 		publishedByRelay := slot == cfg.Slot && t.Name == defaultOutbox && f.scope.Entry(t.Relation).Named
 		mayBeTracked := locked && len(t.MarkedBy()) == 0 // while the answer is locked away, a row must wait, unless the table is another relay's
-		if tracked || mayBeTracked || publishedByRelay || t.HasMark(cfg.Slot) {
+		if isTracked(t.OID) || mayBeTracked || publishedByRelay || t.HasMark(cfg.Slot) {
 			roots = append(roots, t.Relation)
 		}
 	}
@@ -84,7 +93,7 @@ func (j *judge) tablesBesideMessages() {
 	warn := func(tables []Table, history, consequence string) {
 		for i := range tables {
 			if t := &tables[i]; j.mayBeOutbox(t) {
-				j.caution("table", cause, j.cfg.Publication, t, history, consequence, repair.Setting("table.include.list", t.String()))
+				j.caution("table", cause, j.cfg.Publication, t, history, consequence, repair.Setting("table.include.list", dbstate.Pattern(dbstate.Name{Schema: t.Schema, Table: t.Name})))
 			}
 		}
 	}

@@ -1,8 +1,11 @@
 package dbstate
 
 import (
+	"context"
 	"slices"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // The setup marks an outbox with a line in the table's comment. Unlike the publication, the slot and the
@@ -14,6 +17,21 @@ const (
 
 // Mark returns the line that says that a relay was set up for a table.
 func Mark(relay string) string { return MarkPrefix + relay + markSuffix }
+
+// Marked returns the OIDs of the tables whose comments may have the mark of any relay.
+func Marked(ctx context.Context, conn *pgx.Conn) (map[uint32]bool, error) {
+	rows, err := conn.Query(ctx, `SELECT objoid FROM pg_catalog.pg_description
+		WHERE classoid = 'pg_catalog.pg_class'::pg_catalog.regclass AND objsubid = 0 AND pg_catalog.strpos(description, $1::text) > 0`, MarkPrefix)
+	if err != nil {
+		return nil, err
+	}
+	oids, err := pgx.CollectRows(rows, pgx.RowTo[uint32])
+	marked := make(map[uint32]bool, len(oids))
+	for _, oid := range oids {
+		marked[oid] = true
+	}
+	return marked, err
+}
 
 // MarkedBy returns the relays that were set up for the table. It needs Details.Access.
 func (t *Table) MarkedBy() (relays []string) {
