@@ -215,7 +215,7 @@ func (m *migration) resumeDebezium(t *testing.T, how handover) {
 }
 
 // slotInUse is how the document says to look whether Debezium has let go of its slot.
-const slotInUse = `SELECT active FROM pg_replication_slots WHERE slot_name = $1`
+const slotInUse = `SELECT active FROM pg_replication_slots WHERE slot_name = $1 AND database = current_database()`
 
 // startRelay starts the relay with the two files that Debezium ran with.
 func (m *migration) startRelay(t *testing.T, options ...string) *procs.Proc {

@@ -112,7 +112,9 @@ func TestNeighborsWorkFromTheSetupToTheRemoval(t *testing.T) {
 	requireLines(t, out, `other_readers .*dbz_publication also includes the tables`, `other_readers .*dbz_publication also includes the column position`,
 		`repair: outbox-relay .* -setup`)
 	requireNoLine(t, out, foreignTopic)
-	requireLines(t, n.run(setup, 0), `^warning .*dbz_publication also includes the new public\.outbox_relay, public\.outbox_pruner`,
+	out = n.run(setup, 0)
+	requireNoLine(t, out, "give it a publication") // which could not decode the changes that the setup has just made
+	requireLines(t, out, `^warning .*dbz_publication also includes the new public\.outbox_relay, public\.outbox_pruner`,
 		`^warning .*dbz_publication also includes .* columns of public\.outbox`, `^done`)
 	n.extendWarehouse()
 	n.requireWorking()

@@ -28,10 +28,15 @@ func ForEveryReader(cause error) error {
 		cause, OwnPublicationPage)
 }
 
-// SharedTables says that new tables enter a publication that something else may read.
+// SharedTables says, before the setup, that new tables would enter a publication that something else may read.
 func SharedTables(publication, tables string) string {
-	return "publication " + publication + " also includes " + tables + ". A subscriber stops at their first change unless it has them: " +
-		"give it a publication that lists only the tables that it needs, or create them there and refresh its subscription"
+	return SharedNewTables(publication, tables) + ". Alternatively, before the setup, give it a publication that lists only the tables that it needs"
+}
+
+// SharedNewTables is SharedTables during the setup. Another publication would come too late, because it cannot decode older changes.
+func SharedNewTables(publication, tables string) string {
+	return "publication " + publication + " also includes " + tables + ". A subscriber stops at their first change unless it has them, " +
+		"so create them there and refresh its subscription"
 }
 
 // SharedColumn says that new columns enter a publication that something else may read.

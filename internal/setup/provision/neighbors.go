@@ -158,7 +158,7 @@ func (p *planner) warnAboutNewTables() {
 func (p *planner) warnAboutReaders() {
 	for _, pub := range p.sharedPublications {
 		if tables := p.createdWhere(pub.GetsNewTable); tables != nil {
-			p.warn("%s", repair.SharedTables(pub.Name, "the new "+joinNames(tables)))
+			p.warn("%s", repair.SharedNewTables(pub.Name, "the new "+joinNames(tables)))
 		}
 		var widened []replication.Name
 		for _, t := range p.widenedTables {
