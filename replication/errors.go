@@ -209,12 +209,7 @@ func GiveUpTransaction(slot string, commit pglogrepl.LSN) string {
 	return fmt.Sprintf("move the slot past the whole transaction, which skips its events: stop all relays and run:\n\tSELECT pg_replication_slot_advance(%s, '%s');", Literal(slot), commit+1)
 }
 
-// lastResort adds to err the statement that skips the transaction that is being read.
-func (s *Stream) lastResort(err error) error {
-	return &advanceAdvice{fmt.Errorf("%w. As a last resort, %s", err, GiveUpTransaction(s.slot, s.dec.begin.CommitLSN))}
-}
-
-// advanceAdvice is an error whose text ends in a call of pg_replication_slot_advance.
+// advanceAdvice is an error whose last step is a call of pg_replication_slot_advance.
 type advanceAdvice struct{ error }
 
 func (e *advanceAdvice) Unwrap() error { return e.error }

@@ -29,11 +29,16 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 	case strings.HasPrefix(denial.Routine, "set_config"):
 		return fmt.Errorf("%w; remove that parameter from the connection string", err)
 	case config.RuntimeParams["replication"] != "":
-		return &Remedy{
-			Err:  repair.ForEveryUser(err),
-			SQL:  []string{"ALTER ROLE " + Quote(config.User) + " REPLICATION"},
-			Then: "restart the relay (on a managed service, grant its replication role instead)",
+		procedure := repair.Procedure{
+			Cause:   err,
+			Details: []string{repair.RoleHazard},
+			Steps: []repair.Step{
+				repair.Run("On a managed service, grant its replication role. Otherwise", "ALTER ROLE "+Quote(config.User)+" REPLICATION"),
+				repair.Do("Restart the relay"),
+			},
+			Link: "docs/postgresql.md#role-and-publication",
 		}
+		return procedure.Problem()
 	}
 	return err
 }
