@@ -73,6 +73,9 @@ func (j *setupJudge) run(ctx context.Context, config *provision.Config) error {
 
 // pruner returns what would stop the pruner. The plan has warned about the inboxes that do not exist yet.
 func (j *setupJudge) pruner(ctx context.Context, config *provision.Config, asItself bool) error {
+	if config.NothingToPrune {
+		return nil
+	}
 	pruner, err := j.Pruner()
 	if err != nil { // the relay works without a pruner
 		if j.result.Changed {
