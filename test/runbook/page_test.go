@@ -75,14 +75,17 @@ func parsePage(text string) []*section {
 	return sections
 }
 
-// lostSchema is the procedure that test/registry executes, because it needs a schema registry.
-const lostSchema = "OutboxRelaySchemaLost"
+// testedElsewhere lists the procedures that need another suite's servers.
+var testedElsewhere = []string{
+	"OutboxRelaySchemaLost",   // test/registry
+	"OutboxPrunerSlotUnnamed", // test/deploy
+}
 
 // unexecuted returns the headings that have code, but no entry in procedures.
 func unexecuted(sections []*section) (headings []string) {
 	seen := map[string]bool{}
 	for _, s := range sections {
-		tested := procedures[s.heading] != nil || s.heading == recoverySetup || s.heading == lostSchema
+		tested := procedures[s.heading] != nil || s.heading == recoverySetup || slices.Contains(testedElsewhere, s.heading)
 		if len(s.blocks) > 0 && (!tested || seen[s.heading]) {
 			headings = append(headings, s.heading)
 		}
