@@ -3,6 +3,7 @@ package debezium
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -27,7 +28,24 @@ func (f *finder) properties(content []byte, offset int) ([]setting, error) {
 		}
 		s.src = f.source(s.src.Line+offset, s.key)
 	}
-	return settings, err
+	return withoutPEMLines(settings), err
+}
+
+var base64Key = regexp.MustCompile(`^[A-Za-z0-9+/]+$`)
+
+// withoutPEMLines drops the body of a PEM block that was pasted without a backslash after each line. Java reads each of
+// those lines as a key, so the list of unknown keys would show a private key.
+func withoutPEMLines(settings []setting) (kept []setting) {
+	inBlock := false
+	for _, s := range settings {
+		if inBlock && base64Key.MatchString(s.key) && strings.Trim(s.value, "= ") == "" {
+			continue
+		}
+		line := s.key + s.value
+		inBlock = (inBlock || strings.Contains(line, "-----BEGIN")) && !strings.Contains(line, "-----END")
+		kept = append(kept, s)
+	}
+	return kept
 }
 
 // latin1 is what Java's Properties.load reads from a stream: each byte is a letter.
