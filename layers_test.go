@@ -161,7 +161,8 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/postgres/slotguard",
 			"internal/postgres/dbstate/functions.go", // it calls them without a slot
 			// These only print the statement for an operator, with what it loses.
-			"replication/slot.go", "replication/errors.go", "replication/start/shards_migration.go", "internal/engine/source/slot.go",
+			"replication/streamadvice.go", "replication/errors.go", "replication/start/shards_migration.go",
+			"replication/start/lostslot.go", "replication/start/neighbors.go", "internal/engine/source/slot.go",
 		}},
 		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
 			"internal/pruner/catalog", "internal/setup/ddl",

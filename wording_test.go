@@ -3,6 +3,7 @@ package outboxrelay_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	outboxrelay "github.com/outbox-relay/outbox-relay"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/embedded"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -55,6 +57,33 @@ func TestPackageLevelMessagesUseLibraryWording(t *testing.T) {
 	if text := polling.ErrNoCheckpoint.Error(); !strings.HasSuffix(text, " slot.recover=true") {
 		t.Errorf("the wording was chosen after this message was composed: %s", text)
 	}
+}
+
+func TestProcedureForALostSlotCanBeFollowedFromItsFields(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, pgtest.NewDB(t))
+	embedded.Start(t, s.config).AwaitReady(t).Stop(t)
+	conn := s.db.Connect(t)
+	wait.Until(t, embedded.Timeout, "the slot is released and dropped", func(ctx context.Context) error {
+		_, err := conn.Exec(ctx, `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()`)
+		return err
+	})
+	s.write(t, "waiting")
+
+	err := embedded.Start(t, s.config).Wait(t)
+	requireClass(t, err, outboxrelay.ErrIntervention)
+	remedy, found := errors.AsType[*replication.Remedy](err)
+	if !found || !strings.Contains(remedy.Err.Error(), "Stop writers that delete their rows") {
+		t.Fatalf("no remedy with the precaution in: %v", err)
+	}
+	if entries := printed.Commands(t, err.Error(), printed.MapEntries); entries != remedy.Start {
+		t.Errorf("the text has %s, and Start has %s", entries, remedy.Start)
+	}
+	if err := json.Unmarshal([]byte("{"+remedy.Start+"}"), &s.config.Options); err != nil {
+		t.Fatal(err)
+	}
+	embedded.Start(t, s.config)
+	s.requireKeys(t, "waiting")
 }
 
 func TestAdviceForAnUnsendableEventCanBePastedIntoOptions(t *testing.T) {

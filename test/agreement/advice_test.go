@@ -437,7 +437,7 @@ func TestAdviceAboutEvents(t *testing.T) {
 		running.Stop(f.t)
 		report, _ := f.relayCommand("-verify", "true")
 		f.printed.WriteString(report)
-		if out, code := f.run("", "bash", "-c", f.find(report, `\t(.* -resend .*)`)+" -resend.confirm"); code != 0 {
+		if out, code := f.run("", "bash", "-c", printed.Commands(f.t, report, printed.Shell)+" -resend.confirm"); code != 0 {
 			f.t.Fatal(out)
 		}
 	}

@@ -1,9 +1,10 @@
 package deadletters_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func TestAuditAdvisesOnlyThePrivilegeThatItNeeds(t *testing.T) {
@@ -20,9 +21,7 @@ func TestAuditAdvisesOnlyThePrivilegeThatItNeeds(t *testing.T) {
 		if strings.Contains(denied.Stderr(), "UPDATE") {
 			t.Fatalf("the advice lets an auditor change the progress:\n%s", denied.Stderr())
 		}
-		for _, grant := range regexp.MustCompile(`GRANT [^;]+;`).FindAllString(denied.Stderr(), -1) {
-			r.Exec(grant)
-		}
+		r.Exec(printed.SQL(t, denied.Stderr()))
 		r.Relay(audit...).MustEnd(t, 0, "not resent: 1 ")
 	})
 }

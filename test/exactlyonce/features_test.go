@@ -2,7 +2,6 @@ package exactlyonce_test
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -94,12 +94,9 @@ func TestRejectedRecordStopsRelayWithoutDuplicates(t *testing.T) {
 			p := r.launch(t)
 			p.MustEnd(t, exitIntervention, "MESSAGE_TOO_LARGE")
 			must(t, r.judge(t, earlier).ExactlyOnce())
-			advice = regexp.MustCompile(`-skip\.lsn '([^']+)'`).FindStringSubmatch(p.Stderr())
+			advice = printed.Words(t, printed.Choice(t, p.LastError(t), "To skip this event"))
 		}
-		if advice == nil {
-			t.Fatal("the error does not say how to skip the event")
-		}
-		p := r.start(t, "-skip.lsn", advice[1])
+		p := r.start(t, advice[:2]...) // only -skip.lsn
 		must(t, r.consumer.WaitFor(wait.Context(t, waitTimeout), good))
 		p.Stop(t)
 		must(t, r.judge(t, good).ExactlyOnce())

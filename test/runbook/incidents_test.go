@@ -78,7 +78,7 @@ func (o *operator) skipEvent(hasSlot bool) {
 	if strings.Contains(o.relay.Stderr(), "pg_replication_slot_advance") {
 		o.t.Errorf("the advice would start a slot recovery that stops at the same event:\n%s", o.relay.Tail(1))
 	}
-	o.set("ID", skipID.FindStringSubmatch(o.relay.Stderr())[1])
+	o.set("ID", skipID.FindStringSubmatch(advised(o.t, o.lastError(), "-skip."))[1])
 	o.next()
 	o.next()
 	o.relay.Await(o.t, 0, "event skipped; remove skip.lsn and skip.id from the configuration")

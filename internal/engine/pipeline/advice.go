@@ -49,10 +49,11 @@ func (o Origin) Rejected(record *kafka.RecordError) error {
 	correction := correctOption()
 	if record.Hint != "" {
 		hint := strings.Split(record.Hint, ":\n\t") // a command may follow
-		correction = repair.Do("To send it at the next start: "+hint[0], hint[1:]...)
+		correction = repair.Do("Remove the cause and restart: "+hint[0], hint[1:]...)
 	}
-	choices := o.eventChoices(Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
-	return stopAtEvent("record", withoutHint{record}, correction, choices)
+	at := Place{LSN: pglogrepl.LSN(m.LSN), Row: m.Row}
+	choices := o.eventChoices(at, bytes.Trim(m.ID(), `"`), !record.DeadLetter())
+	return o.stopAtEvent(at, "record", withoutHint{record}, correction, choices)
 }
 
 // withoutHint prints a rejected record whose hint has a line of its own.
@@ -71,10 +72,14 @@ func correctOption() repair.Step {
 }
 
 // stopAtEvent returns the fatal error for an event that cannot be sent. The correction would deliver it, and the choices would not.
-func stopAtEvent(reason string, cause error, correction repair.Step, choices []repair.Step) error {
+func (o Origin) stopAtEvent(at Place, reason string, cause error, correction repair.Step, choices []repair.Step) error {
+	risk := "Nothing is lost: the event is kept, and later events wait for it"
+	if o.Slot != "" && at.Row > 0 {
+		risk += ". It is read from the WAL, so updating its row does not help"
+	}
 	return Fatal(replication.Human.Problem(reason, "%w", &repair.Procedure{
 		Cause:        cause,
-		Details:      []string{"Nothing is lost: the event is kept, and later events wait for it. Choose one of these remedies"},
+		Details:      []string{risk + ". Choose one of these remedies"},
 		Alternatives: append([]repair.Step{correction}, choices...),
 		Link:         "docs/incidents.md#an-event-cannot-be-sent",
 	}))

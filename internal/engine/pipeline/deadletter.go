@@ -45,7 +45,7 @@ func (h *Handler) reject(kind failure, err error) error {
 		at = Place{}
 	}
 	cause := fmt.Errorf("%s cannot be relayed: %w", h.describeEvent(), err)
-	return stopAtEvent(kind.reason, cause, correctOption(), h.feed.eventChoices(at, h.event.id(), causedByEvent))
+	return h.feed.stopAtEvent(at, kind.reason, cause, correctOption(), h.feed.eventChoices(at, h.event.id(), causedByEvent))
 }
 
 // checkComplete returns an error if a value of the event was discarded for its size.

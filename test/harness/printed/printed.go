@@ -21,6 +21,7 @@ const (
 	StartOptions Kind = "options"                   // flags for the relay's next start
 	AuditOptions Kind = "options of an audit"       // flags for a command beside the relay
 	MapEntries   Kind = "entries of Config.Options" // for an embedded relay
+	ConfigLine   Kind = "line of a configuration file"
 	Shell        Kind = "shell command"
 )
 
@@ -35,6 +36,7 @@ var syntaxes = []struct {
 	{AuditOptions, regexp.MustCompile(`^-verify `)},
 	{StartOptions, regexp.MustCompile(`^-[a-z]`)},
 	{MapEntries, regexp.MustCompile(`^"[a-z.]+": "`)},
+	{ConfigLine, regexp.MustCompile(`^[a-z.]+=`)},
 	{Shell, regexp.MustCompile(`^(outbox-relay|outbox-pruner|kafka-[a-z]+\.sh) -`)},
 }
 
