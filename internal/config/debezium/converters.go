@@ -142,11 +142,11 @@ func (im *importer) readConverter(side string) bool {
 	return true
 }
 
-// warnUnread names a converter's setting that has no effect, unless the user has chosen to ignore it.
+// warnUnread names a worker's setting that has no effect, unless the user has chosen to ignore it.
 func (im *importer) warnUnread(src options.Source, why string) {
 	if !slices.Contains(im.in.Ignore, src.Key) {
-		im.warn(src, "not imported, because %s. If the worker uses it, give the relay the same options, or records and partitions can change. "+
-			"To end this warning, add its name to %s", why, repair.Option("config.ignore"))
+		im.warn(src, "not imported, because %s. If the worker uses it, the relay's records and partitions can differ from Debezium's. "+
+			"To match Debezium, give the relay the same option. To keep the relay's records as they are, add its name to %s", why, repair.Option("config.ignore"))
 	}
 }
 

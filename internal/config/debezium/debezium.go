@@ -51,9 +51,31 @@ type Result struct {
 }
 
 // Import reads the files and the environment. Everything wrong with them is in the result's Refusals.
+//
+// A worker's properties that stand inside or among variables are a fallback. Relays already run with configurations that
+// are complete without them, and importing them there would change those relays' records and partitions.
 func Import(in Input) Result {
-	im := &importer{in: in, table: Options(), flags: map[string]options.Assignment{}}
+	chosen, extended := newImporter(in, withoutFallback), newImporter(in, withFallback)
+	chosen.importAll()
+	if len(chosen.Refusals) > 0 {
+		chosen = extended
+		chosen.importAll()
+	} else if extended.collect() {
+		chosen.warnUnusedFallback(&extended.worker)
+	}
+	for _, src := range slices.Compact(extended.unread) {
+		chosen.warnUnread(src, "the relay reads no converter's setting in this form")
+	}
+	return chosen.Result
+}
+
+func newImporter(in Input, scope scope) *importer {
+	im := &importer{in: in, scope: scope, table: Options(), flags: map[string]options.Assignment{}}
 	im.names = placeholders{env: map[string]string{}, readFile: in.ReadFile, providers: map[string]provider{}}
+	return im
+}
+
+func (im *importer) importAll() {
 	if im.collect() {
 		im.run()
 	}
@@ -61,7 +83,6 @@ func Import(in Input) Result {
 		im.Flags = append(im.Flags, f)
 	}
 	slices.SortFunc(im.Flags, func(a, b options.Assignment) int { return strings.Compare(a.Name, b.Name) })
-	return im.Result
 }
 
 // importer turns what was found into flags. It works on three layers, whatever the files look like: the connector's
@@ -69,6 +90,7 @@ func Import(in Input) Result {
 type importer struct {
 	Result
 	in    Input
+	scope scope
 	table []Option
 	flags map[string]options.Assignment
 
@@ -76,6 +98,7 @@ type importer struct {
 	worker    layer
 	producer  layer
 	names     placeholders
+	unread    []options.Source // see finder
 
 	server       bool   // the configuration is Debezium Server's
 	cloud        bool   // Confluent Cloud's managed connector

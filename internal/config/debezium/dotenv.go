@@ -43,10 +43,11 @@ func (f *finder) dotenv(text string, offset int) ([]setting, error) {
 			continue
 		}
 		s := setting{key: match[1], src: f.source(number, match[1])}
-		if !variableName.MatchString(s.key) && !converterProperty.MatchString(s.key) && ownerOf(s) == nobody {
+		isFallback := f.scope == withFallback && converterProperty.MatchString(s.key)
+		if !variableName.MatchString(s.key) && !isFallback && ownerOf(s) == nobody {
 			continue
 		}
-		more := continuationLines(s.key, match[2], lines[i+1:])
+		more := f.continuationLines(s.key, match[2], lines[i+1:])
 		var err error
 		if s.value, err = dotenvValue(s.key, strings.Join(append(match[2:], more...), "\n")); err != nil {
 			s.missing = err.Error() // This matters only if the variable is used.
@@ -59,14 +60,14 @@ func (f *finder) dotenv(text string, offset int) ([]setting, error) {
 
 // continuationLines returns the further lines of a quoted value, such as a PEM block. It
 // stops at the next variable, so that a stray quote cannot swallow it.
-func continuationLines(name, value string, following []string) []string {
+func (f *finder) continuationLines(name, value string, following []string) []string {
 	value = strings.TrimSpace(value)
 	if value == "" || value[0] != '"' && value[0] != '\'' || strings.Contains(value[1:], value[:1]) {
 		return nil
 	}
 	for i, line := range following {
 		match := variableLine.FindStringSubmatch(strings.TrimSpace(line))
-		isProperty := match != nil && isWorkerBlock(name) && !variableName.MatchString(match[1])
+		isProperty := match != nil && f.expands(name) && !variableName.MatchString(match[1])
 		if match != nil && !isProperty && strings.Trim(match[2], `="' `) != "" {
 			break
 		}

@@ -67,6 +67,7 @@ func (p *part) routes() bool {
 // finder looks for parts in one file.
 type finder struct {
 	file  string
+	scope scope
 	names *placeholders
 	parts []part
 	err   error // the first that kept something from being read

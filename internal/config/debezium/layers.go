@@ -75,7 +75,7 @@ func (l *layer) under(prefix string) *layer {
 func (im *importer) collect() bool {
 	var parts []part
 	for _, file := range im.in.Files {
-		f := &finder{file: file.Name, names: &im.names}
+		f := &finder{file: file.Name, scope: im.scope, names: &im.names}
 		f.read(file.Content, 0)
 		if f.err == nil && len(f.parts) == 0 {
 			f.err = errNothing
@@ -83,9 +83,7 @@ func (im *importer) collect() bool {
 		if f.err != nil {
 			im.fail(options.Source{Kind: options.File, Where: file.Name}, "%v", f.err)
 		}
-		for _, src := range slices.Compact(f.unread) {
-			im.warnUnread(src, "the relay reads no converter's setting in this form")
-		}
+		im.unread = append(im.unread, f.unread...)
 		parts = append(parts, f.parts...)
 	}
 	var environ []setting

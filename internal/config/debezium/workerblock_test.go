@@ -56,3 +56,63 @@ func TestUnreadConverterSettingsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+// Relays run with these configurations, so importing more of them would change their records and partitions.
+func TestCompleteConfigurationKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	const (
+		json  = "org.apache.kafka.connect.json.JsonConverter"
+		block = `      - |
+        KAFKA_CONNECT_CONFIGURATION=
+        group.id=shop
+        key.converter=` + json + `
+        key.converter.schemas.enable=false
+        header.converter=` + json + `
+        producer.compression.type=gzip
+`
+		schemas = "key.converter.schemas.enable"
+	)
+	flags := map[string]string{"key.converter": "json", "value.converter": "json"}
+	for name, test := range map[string]struct {
+		connector, worker string
+		given             map[string]string
+		keeps, unread     []string
+	}{
+		"converters in flags": {
+			connector: bare(), worker: composeEnvironment + block, given: flags,
+			keeps:  []string{schemas, "(unset)", "header.converter", "simple", "compression.type", "gzip"},
+			unread: []string{schemas, "header.converter"},
+		},
+		"converters in the connector": {
+			connector: with("header.converter", "(none)"), worker: composeEnvironment + block + "      - CONNECT_GROUP_ID=shop\n",
+			keeps:  []string{"header.converter", "simple"},
+			unread: []string{"header.converter", "producer.compression.type"},
+		},
+		"converters in variables": {
+			connector: bare(), worker: "CONNECT_KEY_CONVERTER=" + json + "\nCONNECT_VALUE_CONVERTER=" + json + "\n" + schemas + "=false\n",
+			keeps:  []string{schemas, "true"},
+			unread: []string{schemas},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := files(test.connector, test.worker)
+			in.Given = func(option string) (string, bool) { return test.given[option], test.given[option] != "" }
+			result := debezium.Import(in)
+			for i, key := range test.unread {
+				if len(result.Warnings) != len(test.unread) || !strings.Contains(result.Warnings[i], key+": not imported") {
+					t.Errorf("want a warning about %s, got %q", key, result.Warnings)
+				}
+			}
+			want := example{flags: test.keeps, says: "…"}
+			want.check(t, result)
+
+			in.Ignore = test.unread
+			result = debezium.Import(in)
+			want.check(t, result)
+			if len(result.Warnings) > 0 {
+				t.Errorf("config.ignore leaves the warnings %q", result.Warnings)
+			}
+		})
+	}
+}
