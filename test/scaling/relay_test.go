@@ -121,9 +121,13 @@ func (r *relay) stop() {
 	}
 }
 
-func (r *relay) drain() {
-	r.fleet.t.Helper()
-	r.terminal().follow(drainSlot, defaultName, r.name())
+// drain returns the WAL position that the manual's commands leave in the shell variable LSN.
+func (r *relay) drain() (lsn string) {
+	t := r.fleet.t
+	t.Helper()
+	output := r.terminal().run(drainSlot.text(t, defaultName, r.name()) + `echo "LSN=$LSN"`)
+	_, lsn, _ = strings.Cut(output, "LSN=")
+	return strings.TrimSpace(lsn)
 }
 
 // requireNoRecovery fails if the running process has started a slot recovery.

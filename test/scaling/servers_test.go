@@ -75,7 +75,6 @@ func moveTenant(from, to *relay) {
 	}
 	from.start()
 	from.awaitTenant()
-	to.db.Exec(f.t, "CREATE ROLE "+from.role())
 	term.follow(copyTenant)
 	term.follow(adoptTenant)
 	f.startWriting(to.db, "acme")

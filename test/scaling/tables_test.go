@@ -2,7 +2,6 @@ package scaling_test
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -33,15 +32,16 @@ func beforeSplit(f *fleet) (first, second *relay) {
 func handOver(from, to *relay) {
 	f, term := from.fleet, terminal{from, to}
 	f.t.Helper()
+	var drained string
 	if f.deletes {
 		f.stopWriting("billing")
-		from.drain()
+		drained = from.drain()
 	}
 	from.stop()
 	to.stop()
 	f.awaitWrites()
 	term.follow(handOverTable, "old=outbox_relay", "old="+from.name(), "publication=outbox_relay", "publication="+from.options[publicationName],
-		"new=second", "new="+to.name(), "drained=false", "drained="+strconv.FormatBool(f.deletes))
+		"new=second", "new="+to.name(), "drained=''", "drained="+drained)
 	f.awaitWrites()
 	kept := slices.DeleteFunc(strings.Split(from.options[tableList], ","), func(table string) bool { return table == movingTable })
 	from.options[tableList] = strings.Join(kept, ",")
@@ -132,6 +132,32 @@ func TestTableMovesAfterSlotRecoveryWasTurnedOff(t *testing.T) {
 	must(t, f.judge().ExactlyOnce())
 }
 
+// The drain's query names the first relay's slot. Pasted unchanged on the way back, it succeeds while events wait in the second one.
+func TestTableStaysIfTheWrongSlotWasDrained(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, deletingWriters)
+	first, second := beforeSplit(f)
+	handOver(first, second)
+	resume(f, first, second)
+	second.stop()
+	f.awaitWrites()
+	f.stopWriting("billing")
+	drained := first.drain()
+	first.stop()
+
+	output, err := first.terminal().try(handOverTable.text(t, "old=outbox_relay", "old=second", "publication=outbox_relay", "publication=second",
+		"new=second", "new=outbox_relay", "drained=''", "drained="+drained))
+	if err == nil {
+		t.Fatal("the script moves a table whose events wait in the old slot")
+	}
+	requireWords(t, output, "the slot second is not drained")
+
+	resume(f, second, first)
+	handOver(second, first)
+	resume(f, first)
+	must(t, f.judge().ExactlyOnce())
+}
+
 func TestScriptsOfASplitRejectMistakes(t *testing.T) {
 	const stateSQL = `SELECT concat(ARRAY(SELECT (name, outbox) FROM outbox_relay ORDER BY 1), ARRAY(SELECT slot_name FROM pg_replication_slots),
 		ARRAY(SELECT oid FROM pg_publication_rel ORDER BY 1), obj_description('billing.outbox'::regclass, 'pg_class'))`
@@ -159,7 +185,7 @@ func TestScriptsOfASplitRejectMistakes(t *testing.T) {
 			rejects(noProgress)
 		}
 		if !f.polls {
-			rejects(`publication "typo" does not exist`, "publication=outbox_relay", "publication=typo", "drained=false", "drained=true")
+			rejects(`publication "typo" does not exist`, "publication=outbox_relay", "publication=typo", "drained=''", "drained=0/1")
 		}
 		first.terminal().follow(retireSecond, secondName, defaultName) // this relay still has tables
 		if after := first.db.query(stateSQL); after != before {

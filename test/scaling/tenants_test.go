@@ -14,10 +14,15 @@ func TestSchemasAreAddedClonedAndRemoved(t *testing.T) {
 		term.follow(addSchema)
 		f.startWriting(r.db, "globex")
 
-		term.follow(copyTenant, "\npsql", "\nsed -i 's/acme/initech/g' acme.sql\npsql")
+		const createRole = `psql "$SECOND_URL" -c 'CREATE ROLE outbox_relay'` // skipped, because the role exists
+		scratch := r.another(secondName, f.newDatabase(r.db.Server, "scratch"), "")
+		terminal{r, scratch}.follow(copyTenant, createRole, "")
+		scratch.db.Exec(t, "ALTER SCHEMA acme RENAME TO initech")
+		terminal{scratch, r}.follow(copyTenant, createRole, "", "acme", "initech")
 		r.setUp()
 		f.startWriting(r.db, "initech")
 		f.awaitDelivery()
+		r.requireNoRecovery()
 
 		f.stopWriting("acme")
 		r.awaitTenant()
