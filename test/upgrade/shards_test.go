@@ -211,7 +211,7 @@ func TestAdviceForShardsWithoutPublications(t *testing.T) {
 
 	d.Exec(t, `DROP PUBLICATION outbox_relay_1_of_2`)
 	d.writeEvents(t)
-	d.relay(t, next, shardArgs(1, 2)...).MustEnd(t, exitConfiguration, "when_needed, which resends", lossWarning)
+	d.relay(t, next, shardArgs(1, 2)...).MustEnd(t, exitConfiguration, "To resend the rows", "-snapshot.mode when_needed", lossWarning)
 	d.followAdvice(t, exitConfiguration, "have no publication", shardArgs(1, 2)...)
 	d.Exec(t, `SELECT pg_drop_replication_slot($1)`, d.slot+"_1_of_2")
 	d.relay(t, next, shardArgs(1, 2, "-snapshot.mode=when_needed")...).Streaming(t)
