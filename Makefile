@@ -48,8 +48,8 @@ prepare-all:
 	@bash .ci/setup all
 	@OUTBOX_TEST_RACE=$(RACE) $(GO) run ./test/prepare -slow
 
-# The seed of the property tests that use rapid, which would otherwise draw a new one for each run.
-export RAPID_SEED ?= 1
+# Every target but make test runs the long tests too. test/tiers.go defines the tiers.
+export OUTBOX_TEST_LONG = 1
 
 # RACE=1 runs the product's tests, and the relays of the suites that ask for it, with the race detector.
 RACE ?=
@@ -57,16 +57,15 @@ RACE ?=
 # How many of the slowest tests to list before the verdict.
 SLOWEST ?= 0
 
-# make check has vetted the tests. Those with servers mostly wait, so more of them run at once than there are cores.
-# But each keeps servers and writers busy while it waits, so more than this slows all of them down.
-GO_TEST  = $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) -parallel $(TESTS_AT_ONCE) $(ARGS)
+# make check has vetted the tests.
+GO_TEST  = $(GO) test -vet=off -timeout $(TEST_TIMEOUT) -p $(PACKAGES_AT_ONCE) $(addprefix -parallel ,$(TESTS_AT_ONCE)) $(ARGS)
 # TEST runs go test and ends with a verdict. Each AND_TEST after it adds another go test to the same verdict.
 TEST     = OUTBOX_TEST_RACE=$(RACE) GORACE=atexit_sleep_ms=0 $(GO) run ./test/verdict -slowest $(SLOWEST) $(GO_TEST) -json
 AND_TEST = -- $(GO_TEST) -json
 PACKAGES_AT_ONCE ?= $$(getconf _NPROCESSORS_ONLN)
-TESTS_AT_ONCE    ?= 6
+TESTS_AT_ONCE    ?=
 
-# The quick tier has the product's packages without test/slow.txt, and test/quick.txt. The longest packages begin first.
+# The longest packages begin first.
 listed       = '^($(shell awk '/^\./ { printf "%s%s", separator, $$2; separator = "|" }' $(1)))$$'
 PRODUCT      = ./router/kafka ./internal/pruner/prune ./replication/... $$($(GO) list ./... | grep -v /test/)
 packages_of  = $(shell awk '/^\./ && !seen[$$1]++ { print $$1 }' $(1))
@@ -75,13 +74,12 @@ CONCURRENT   = ./router/kafka ./replication/... ./internal/engine/... ./internal
 # The suites that have no part of make qualify to themselves.
 OTHER_SUITES = $(DELIVERY) $$($(GO) list ./test/... | grep -vE '/test/(compat|golden|deploy|upgrade)(/|$$)')
 
-# The suites need -count=1, because Go's test cache does not see changes to the programs that they build.
 # The short packages of make test leave more idle time, so one more of them runs at once.
 .PHONY: test
 test: PACKAGES_AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
-test: prepare ## Test every feature against real servers; RACE=1 adds the race detector
-	@$(TEST) $(if $(RACE),-race) -skip $(call listed,test/slow.txt) $(PRODUCT) \
-	$(AND_TEST) -count=1 -run $(call listed,test/quick.txt) $(call packages_of,test/quick.txt)
+test: OUTBOX_TEST_LONG =
+test: prepare ## Run the tests of go test ./..., after installing their tools; RACE=1 adds the race detector
+	@$(TEST) $(if $(RACE),-race) $(PRODUCT) $(AND_TEST) -count=1 $(call packages_of,test/quick.txt) ./test/...
 
 .PHONY: docs
 docs: ## Regenerate the generated parts of docs/ and deploy/
@@ -101,7 +99,7 @@ deployment: ## Test that the alerts fire and that the chart renders
 
 .PHONY: race-short
 race-short: ## Run the concurrent packages' tests that need no server, with the race detector
-	@$(TEST) -race -short -skip $(call listed,test/slow.txt) $(CONCURRENT)
+	@$(TEST) -race -short $(CONCURRENT)
 
 .PHONY: upgrade
 upgrade: prepare ## Check the released interfaces, and upgrade from and roll back to the previous release

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outbox-relay/outbox-relay/offsets"
+	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // for a fixed seed
 )
 
 // model answers the same questions by looking at everything that ever happened.

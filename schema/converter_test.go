@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outbox-relay/outbox-relay/schema"
+	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // for a fixed seed
 )
 
 func TestStringConverter(t *testing.T) {

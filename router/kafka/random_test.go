@@ -15,6 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 var (
@@ -144,6 +145,7 @@ func spoil(rnd *rand.Rand, all []*kafka.Message) (bad []*kafka.Message) {
 // order of its key; where some records can never be accepted, these are in the dead-letter topic.
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
+	need.FullSuite(t, "many fake brokers")
 	seed := *seedFlag
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())

@@ -9,15 +9,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // The tests of this file run against a real Apache Kafka: what it does differently
 // from a fake one is what they are for. -short leaves all of them out.
 func needKafka(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs a real Kafka")
-	}
+	need.FullSuite(t, "a real Kafka")
 }
 
 func realConfig(c *kafkaserver.Cluster) kafka.Config {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 )
 
 // holdsValue answers whether a produce request holds those bytes for topic a.
@@ -107,6 +108,7 @@ func refuses(t *testing.T, c *cluster, deadLetters bool, src *source, bad *kafka
 // The broker rejects this record and does not say for which record: it is searched.
 func TestRefusedRecordIsSearched(t *testing.T) {
 	t.Parallel()
+	need.FullSuite(t, "many fake brokers")
 	for code, hint := range map[*kerr.Error]string{
 		kerr.InvalidRecord: "cleanup.policy=compact", kerr.InvalidTimestamp: "message.timestamp.after.max.ms",
 		kerr.MessageTooLarge: "max.message.bytes", kerr.RecordListTooLarge: "segment.bytes",

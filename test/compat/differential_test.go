@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/compat/records"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
@@ -26,9 +27,7 @@ const (
 // the same tables and a Kafka cluster of its own, and demands the same records: topic, partition, order, timestamp, key,
 // value, headers.
 func TestDifferential(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts Debezium and compares for minutes")
-	}
+	need.FullSuite(t, "Debezium")
 	lab := newLab(t)
 	number := 0
 	for batch := range slices.Chunk(selected(t), batchSize) {

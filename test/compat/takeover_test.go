@@ -17,6 +17,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -35,9 +36,7 @@ const (
 // row must arrive, in order, and Debezium must repeat nothing of what the relay has sent.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("it starts Debezium twice for each case")
-	}
+	need.FullSuite(t, "Debezium")
 	tests := []struct {
 		name       string
 		autocreate string // publication.autocreate.mode

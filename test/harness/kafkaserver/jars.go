@@ -6,8 +6,8 @@ import (
 	"crypto/sha256"
 	_ "embed"
 	"encoding/hex"
-	"errors"
 	"fmt"
+	"os/exec"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/cachedir"
 	"github.com/outbox-relay/outbox-relay/test/harness/maven"
@@ -21,7 +21,7 @@ var olderPom []byte
 
 // Errors that tell which tool the machine lacks.
 var (
-	ErrNoJava  = errors.New("java not found; install Debian's package default-jre-headless (Java 17 or later)")
+	ErrNoJava  = fmt.Errorf("java: %w; install Debian's package default-jre-headless (Java 17 or later)", exec.ErrNotFound)
 	ErrNoMaven = maven.ErrNotFound
 )
 

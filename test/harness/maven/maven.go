@@ -4,7 +4,6 @@ package maven
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,7 +11,7 @@ import (
 )
 
 // ErrNotFound tells that the machine lacks Maven.
-var ErrNotFound = errors.New("mvn not found, which fetches jars once; install Debian's package maven")
+var ErrNotFound = fmt.Errorf("mvn, which fetches jars once: %w; install Debian's package maven", exec.ErrNotFound)
 
 // CopyDependencies copies the jars that a pom names, and those they need, into dir. The machine's own Maven
 // configuration says where they come from. ctx ends it halfway, so dir should be a folder that is thrown away then.

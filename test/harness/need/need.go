@@ -2,6 +2,7 @@
 package need
 
 import (
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -10,13 +11,14 @@ import (
 	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // tools and servers must not depend on the user's shell
 )
 
-// FullSuite skips the test under -short, which must pass quickly with Go alone. dependency names the server or tool
-// that the test uses.
+// FullSuite skips the test under -short, which must pass quickly with Go alone. It also skips a long test, unless
+// OUTBOX_TEST_LONG is set or -run has selected it. dependency names the server or tool that the test uses.
 func FullSuite(t testing.TB, dependency string) {
 	t.Helper()
 	if testing.Short() {
 		t.Skipf("skipped by -short: needs %s", dependency)
 	}
+	skipIfLong(t)
 }
 
 // Missing ends a test whose tool is unavailable. It skips the test on a developer's machine, and fails it when the
@@ -27,6 +29,14 @@ func Missing(t testing.TB, format string, args ...any) {
 		t.Fatalf(format, args...)
 	}
 	t.Skipf(format, args...)
+}
+
+// Installed ends the test as Missing does if an error says that a program is not installed.
+func Installed(t testing.TB, err error) {
+	t.Helper()
+	if errors.Is(err, exec.ErrNotFound) {
+		Missing(t, "%v", err)
+	}
 }
 
 // Tool returns the path of a program, or ends the test as FullSuite and Missing do.

@@ -35,7 +35,10 @@ type programs struct {
 	paths map[string]string // by import path and flags
 }
 
-func newPrograms(context.Context, struct{}) (*programs, error) {
+func newPrograms(ctx context.Context, _ struct{}) (*programs, error) {
+	if err := dependOnSources(ctx); err != nil {
+		return nil, err
+	}
 	dir, err := os.MkdirTemp("", "outbox-bin-")
 	if err != nil {
 		return nil, fmt.Errorf("make a folder for programs: %w", err)

@@ -44,6 +44,7 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 		s.started = s.err == nil
 	})
 	if s.err != nil {
+		need.Installed(t, s.err)
 		t.Fatalf("shared %s: %v", s.Name, s.err)
 	}
 	return s.server
@@ -55,6 +56,7 @@ func (s *Server[T, C]) New(t testing.TB, config C) T {
 	need.FullSuite(t, "a "+s.Name)
 	server, err := s.start(t.Context(), config)
 	if err != nil {
+		need.Installed(t, err)
 		t.Fatalf("start a %s: %v", s.Name, err)
 	}
 	t.Cleanup(func() {

@@ -1,4 +1,4 @@
-package main
+package test_test
 
 import (
 	"io/fs"
@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-const root = "../.."
+const root = ".."
 
-// make test selects tests by their names alone, so a list must have every package with a test of that name.
+// make delivery leaves out the quick tests by their names alone, so a list must have every package with a test of that name.
 func TestTiersListExistingTests(t *testing.T) {
 	t.Parallel()
 	for file, suites := range map[string]bool{"test/quick.txt": true, "test/slow.txt": false} {
@@ -38,7 +38,7 @@ func listedTests(t *testing.T, file string) map[string][]string {
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) != 2 || !strings.HasPrefix(line, ".") {
+		if len(fields) != 2 || line != strings.Join(fields, " ")+"\n" || !strings.HasPrefix(line, ".") {
 			t.Fatalf("%s: %q is not a package and a test", file, line)
 		}
 		listed[fields[1]] = append(listed[fields[1]], filepath.Clean(fields[0]))
