@@ -66,6 +66,7 @@ func (s Store) CheckMode(rows []Row, mode Mode) error {
 // mixedModes is the error for progress rows that disagree about the mode.
 func (s Store) mixedModes() error {
 	return Misconfigured(repair.SQL(
-		fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first is safe, but may send duplicates", s.Relay, s.Table),
+		fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first may send duplicates, and is safe only %s",
+			s.Relay, s.Table, repair.IfRowsAreKept),
 		s.fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(s.Relay)))
 }
