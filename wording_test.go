@@ -62,7 +62,9 @@ func TestPackageLevelMessagesUseLibraryWording(t *testing.T) {
 func TestProcedureForALostSlotCanBeFollowedFromItsFields(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, pgtest.NewDB(t))
-	embedded.Start(t, s.config).AwaitReady(t).Stop(t)
+	if err := embedded.Start(t, s.config).AwaitReady(t).Stop(t); err != nil {
+		t.Fatal(err)
+	}
 	conn := s.db.Connect(t)
 	wait.Until(t, embedded.Timeout, "the slot is released and dropped", func(ctx context.Context) error {
 		_, err := conn.Exec(ctx, `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = current_database()`)

@@ -3,7 +3,6 @@ package registry_test
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/apicurio"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -22,11 +22,9 @@ const confluent = "/apis/ccompat/v6"
 // startRegistry returns the address of a real registry that holds all in memory, and refuses what is not BACKWARD compatible.
 func startRegistry(t *testing.T) (addr string) {
 	t.Helper()
+	java := need.Tool(t, "java")
 	program, err := apicurio.Fetch(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	java, err := exec.LookPath("java")
+	need.Installed(t, err)
 	if err != nil {
 		t.Fatal(err)
 	}
