@@ -44,6 +44,17 @@ func TestOnlyADirectSessionGetsALockTimeout(t *testing.T) {
 	}
 }
 
+func TestAnotherClientGetsALockTimeoutByFollowingTheScript(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`)
+	r.exec(buildSpySQL)
+	r.env = append(r.env, "PGAPPNAME=migrations")
+	r.mustShell(r.command + ` -mode polling -print-ddl | sed -E 's/^-- ((RE)?SET lock_timeout)/\1/'` + toPSQL)
+	if got := pgtest.Lines(t, r.db, `SELECT lock_timeout FROM builds`); !slices.Equal(got, []string{"1min"}) {
+		t.Errorf("the index was built with lock_timeout %q, want 1min", got)
+	}
+}
+
 func TestLoginThatPgBouncerRejects(t *testing.T) {
 	t.Parallel()
 	const hint = "auth_file"

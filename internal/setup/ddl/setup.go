@@ -98,9 +98,10 @@ func (s *Setup) SQL() ([]string, error) {
 }
 
 // ifDirect runs a statement only in a backend that psql itself has started. A pooler starts its backends without a name
-// or under its own, and passes a client's name on with SET, which leaves reset_val alone.
+// or under its own, and passes a client's name on with SET, which leaves reset_val alone. SQL cannot tell any
+// other client from a pooler, so the script leaves that decision to its reader.
 func ifDirect(statement string) string {
-	return do(`BEGIN
+	return "-- If a client other than psql runs this script on a direct connection, uncomment the next line.\n-- " + statement + ";\n" + do(`BEGIN
     IF (SELECT reset_val = 'psql' FROM pg_catalog.pg_settings WHERE name = 'application_name') THEN
         ` + statement + `;
     END IF;
