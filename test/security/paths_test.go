@@ -85,6 +85,27 @@ func TestContentInPlaceOfAPathIsExplained(t *testing.T) {
 	}
 }
 
+func TestShortContentInPlaceOfAPathIsNotPrinted(t *testing.T) {
+	t.Parallel()
+	for name, option := range map[string]string{
+		"Ed25519 key":        "-database.url=host=127.0.0.1 sslkey=MC4CAQAwBQYDK2VwBCIEIHPS4UHBKq1r/hunter2ih9IcxgrFuhbuGn0nqNqWGRG",
+		"line of .pgpass":    "-database.url=postgres://127.0.0.1:1/shop?passfile=*:5432:shop:relay:hunter2",
+		"generated password": "-database.password.file=Qhunter2/9AZx7Kp",
+		"one line of YAML":   "-web.config.file=basic_auth_users: {admin: hunter2}",
+	} {
+		hides(t, name, outputWithoutServers(t, procs.RelayPackage, nil, "-config.print", option), "hunter2")
+	}
+}
+
+func TestPrintedFileSaysHowToKeepABareName(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{"db-password": "./NAME", "./db-password": "\ndatabase.password.file=./db-password\n"} {
+		if out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name); !strings.Contains(out, want) {
+			t.Errorf("the output for %s lacks %q:\n%s", name, want, out)
+		}
+	}
+}
+
 func TestRelayRunsWithContentInAPathThatItCanDoWithout(t *testing.T) {
 	t.Parallel()
 	relay := proctest.Launch(t, procs.Config{

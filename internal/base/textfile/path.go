@@ -20,8 +20,10 @@ var (
 		`eyJ[\w-]+\.[\w-]+\.`,      // a JWT
 		`://.*@|(?i:password)\s*=`, // a connection string
 		`^\s*\{.*:`,                // JSON
+		`^\w+: +\{`,                // one line of YAML
 	}, "|"))
-	base64Text = regexp.MustCompile(`^[A-Za-z0-9+/ ]{24,}={0,2}$`)
+	// base64Text also takes a text as short as a generated password, unless that could be an absolute path.
+	base64Text = regexp.MustCompile(`^([A-Za-z0-9+/ ]{24,}|[A-Za-z0-9+][A-Za-z0-9+/]{15,})={0,2}$`)
 	usualPath  = regexp.MustCompile(strings.Join([]string{
 		`^(\.{0,2}|~|[A-Za-z]:|\$\{?\w+\}?|%\w+%?)[/\\]`, // it begins with a root or a variable
 		`^[\pL\d_. -]+([/\\][\pL\d_. -]+)+$`,             // it has a directory

@@ -120,7 +120,7 @@ func (w *fileWriter) assign(name string, o *Option, value string) {
 		return
 	}
 	if o.isPath {
-		w.withhold(name, "names no file and may be a secret, but a path is expected")
+		w.withhold(name, "names no file and may be a secret, but a path is expected (write ./NAME for a file that does not exist yet)")
 		return
 	}
 	// Without its URL, a program would connect to the default server. So only the password is left out, if that is possible.

@@ -143,8 +143,8 @@ func Address() Attr {
 var (
 	address      = regexp.MustCompile(`^\s*(jdbc:)?[A-Za-z][\w+.-]*(://|\s*=)`)
 	secretInside = regexp.MustCompile(`(?is)://.*:.*@|(passw|pwd|secret|token)[\w.]*\s*=`)
-	// fileInside finds a key or a JWT in place of its path. In base64, DER begins with MI or MH, and PEM with LS0t.
-	fileInside = regexp.MustCompile(`-----BEGIN|ssl\w+\s*=\s*'?(M[HI]|LS0t)[\w+/ ]{40}|file:/*eyJ`)
+	// fileInside finds a key, a JWT or a line of .pgpass in place of its path. In base64, DER begins with MC to MI, and PEM with LS0t.
+	fileInside = regexp.MustCompile(`-----BEGIN|ssl\w+\s*=\s*'?(M[C-I]|LS0t)[\w+/ ]{40}|file:/*eyJ|passfile\s*=\s*([^:&\s]*:){4}`)
 )
 
 // ReadSecret returns the content of an option's file less one newline at its end, which editors and echo put there. An empty
