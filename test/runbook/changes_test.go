@@ -155,7 +155,10 @@ func TestMovingTheOutbox(t *testing.T) {
 	forBothWriters(t, func(t *testing.T, config deployment.Config) {
 		config.FakeKafka = true
 		o := newWriterOperator(t, config)
+		// A writer that has rolled back to a savepoint holds the sequence but not the table, and would deadlock with this ALTER.
+		o.StopWriting()
 		o.Exec(`CREATE ROLE shop; GRANT CREATE ON SCHEMA public TO shop; ALTER TABLE outbox OWNER TO shop`)
+		o.StartWriting()
 		o.pending = pageSection(t, "recipes.md", "Partitioning an existing outbox").blocks
 		audit := func() {
 			if command := o.take().text; !config.DeleteRows {

@@ -131,6 +131,7 @@ func (j *journey) followProductionPage() {
 			j.run(command)
 		}
 	}
+	j.next() // the administrator's grants
 	j.next() // the owner
 	j.run(`psql "$DATABASE_URL" -c 'ALTER TABLE outbox ADD note text'`)
 	j.startPrograms()
