@@ -23,6 +23,7 @@ func dropAndResend(slot string, cause error, details ...string) error {
 			repair.Run(slotguard.DropWarning+". To accept that", "SELECT pg_drop_replication_slot("+Literal(slot)+")"),
 			repair.StartOnce("If slot recovery is on, start the relay as usual. Otherwise, to resend the table's rows",
 				repair.With("snapshot.mode", "when_needed")),
+			repair.Do("If it exits because the publication is still missing, run the statement that it prints, and repeat the previous step"),
 			repair.Do(repair.AwaitStreaming),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),
 			repair.Do("Remove the added option, and restart the pruner"),

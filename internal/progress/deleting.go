@@ -52,10 +52,20 @@ func (d *Deleting) Explain(consequence string) error {
 	return procedure.Problem()
 }
 
-// VanishedAdvice is the remedy for rows that are deleted before polling reads them. It names no mode, because a relay
+// Vanished is the error for rows that are deleted before polling reads them. It names no option, because a relay
 // in replication mode polls too, at its first start and in a recovery.
-const VanishedAdvice = "keep the rows and leave cleanup to outbox-pruner, or stop the writers until the relay streams from a slot " +
-	"(see docs/runbook.md#outboxrelayeventsvanish); only then have the application write the lost events again"
+func Vanished(table string) error {
+	return &repair.Procedure{
+		Cause: fmt.Errorf("events in %s are deleted before they can be polled, so they are not sent", table),
+		Steps: []repair.Step{
+			repair.Do(repair.StopWriters + repair.AndStopCleanup),
+			repair.Do("If the relay's former slot still exists, copy it as the link describes, because a switch to replication discards its events"),
+			repair.Do(`Make every writer keep its rows, or let the relay switch to replication and wait until it logs "mode changed"`),
+			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
+		},
+		Link: "docs/runbook.md#outboxrelayeventsvanish",
+	}
+}
 
 // storedDeleting returns nil for another kind of doubt.
 func (s Store) storedDeleting(doubt string) *Deleting {

@@ -22,6 +22,8 @@ func TestIncidentMessages(t *testing.T) {
 		"rows-deleted-unpublished":      store.Unrecoverable(&Row{}, RowsNotStreamed, deleted),
 		"positions-reused-slot-missing": store.Unrecoverable(&Row{}, SlotMissing, reused),
 		"positions-reused-slot-moved":   store.Unrecoverable(&Row{}, SlotRecreated, reused),
+		"rows-vanish":                   Vanished("public.outbox"),
+		"stored-deletion":               store.DoubtError(deleted.Reason),
 		"stored-doubt":                  store.DoubtError("an event of public.outbox has no position"),
 		"renamed-or-copied":             newRelay(peer{Resumable: true}),
 		"renamed-with-slot":             newRelay(peer{Resumable: true, HasSlot: true}),

@@ -22,7 +22,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	var procedure *repair.Procedure
 	switch {
 	case found.Repair != "" && readable:
-		procedure = repairSequenceOrKeepSlot(found.Repair)
+		procedure = s.repairSequenceOrKeepSlot(found.Repair)
 	case found.Repair != "":
 		procedure = recoverByPolling(repair.Run(resendReused, found.Repair))
 	case readable && cause == SlotRecreated:
@@ -45,7 +45,7 @@ func recoverByPolling(fix repair.Step) *repair.Procedure {
 	return &repair.Procedure{
 		Details: []string{repair.LosingEvents},
 		Steps: []repair.Step{
-			repair.Do(repair.StopWriters + ", and any cleanup job other than the pruner"),
+			repair.Do(repair.StopWriters + repair.AndStopCleanup),
 			fix,
 			repair.Do(`Start the relay, and wait until it logs "mode changed"`),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
@@ -64,7 +64,7 @@ func keepRecoveryOff() string {
 	return "Keep " + repair.Setting("slot.recover", "false") + " in the options; remove it only " + repair.IfRowsAreKept
 }
 
-func repairSequenceOrKeepSlot(statement string) *repair.Procedure {
+func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 	return &repair.Procedure{
 		Steps: []repair.Step{
 			repair.Do(`If any writer deletes its rows, skip to "Deleted rows", because the next step can discard the events that only the slot has`),
@@ -72,9 +72,10 @@ func repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 			repair.Do("Start the relay"),
 		},
 		Alternatives: []repair.Step{
-			repair.Do("Deleted rows: instead of these steps, start with this option, and keep it", withoutRecovery().String()),
+			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.ForgetLimitSQL()),
+			repair.Do("Then start with this option, and keep it", withoutRecovery().String()),
 			repair.Audit("Once that relay has caught up"),
-			repair.Do(repair.WriteAgain),
+			repair.Do(repair.WriteAgain + ". Restart the pruner"),
 		},
 	}
 }
@@ -105,7 +106,7 @@ func (s Store) keepIncompleteSlot() *repair.Procedure {
 			repair.Do("Publish any outbox table that the publication lacks"),
 			repair.Run("To accept the slot", s.ForgetLimitSQL()),
 			repair.StartOnce("To send the slot's events", withoutRecovery()),
-			repair.Do("Let the relay catch up. " + repair.StartWriters + " only then"),
+			repair.Do("Let the relay catch up. " + repair.StartWriters + " only then. If it exits instead, follow its new message"),
 			repair.Audit("A resend can leave a key on an older event if its newest row was deleted. If the table has rows"),
 			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
 			repair.Do("Restart the pruner. " + keepRecoveryOff()),

@@ -149,7 +149,7 @@ func (s *Source) Unhealthy() error {
 			return fmt.Errorf("%s is not polled, because its sequence is locked by a transaction or is not readable", o)
 		}
 		if o.vanished.ongoing() {
-			return fmt.Errorf("events in %s are deleted before they can be polled; %s", o, progress.VanishedAdvice)
+			return progress.Vanished(o.String())
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ const missingEventsGuide = "docs/recovery.md#looking-for-missing-events"
 // missedRows is the procedure for a fault that keeps new rows out of the slot. PostgreSQL does not stream them after the fix either.
 // The writers wait for readiness, because another table may have a fault too.
 func missedRows(cause error, link string, fixes ...repair.Step) *repair.Procedure {
-	steps := append([]repair.Step{repair.Do(repair.StopWriters)}, fixes...)
+	steps := append([]repair.Step{repair.Do(repair.StopWriters + repair.AndStopCleanup)}, fixes...)
 	return &repair.Procedure{
 		Cause:   cause,
 		Details: []string{"Each such event is lost if its writer deletes the row"},
@@ -18,7 +18,7 @@ func missedRows(cause error, link string, fixes ...repair.Step) *repair.Procedur
 			repair.Do("Start the relay if it is not running. Unless it is still streaming, wait until it "+repair.StreamingSignal),
 			repair.Do(repair.StartWriters+" once the relay is ready"),
 			repair.Audit("If the table has rows and no slot recovery"),
-			repair.Do(repair.WriteAgain)),
+			repair.Do(repair.WriteAgain+", and restart any cleanup job")),
 		Link: link,
 	}
 }

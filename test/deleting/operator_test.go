@@ -61,6 +61,9 @@ func (o *operator) follow(step printed.Step) {
 		o.options = printed.Words(o.t, step.All(kind)...)
 		o.start()
 	case kind == printed.AuditOptions:
+		if strings.Contains(step.Text, "has caught up") {
+			o.catchUp()
+		}
 		o.audit(printed.Words(o.t, step.All(kind)...))
 	default:
 		o.t.Fatalf("the operator cannot execute %+v", step)
@@ -84,6 +87,16 @@ func (o *operator) obey(sentence string) {
 	case has(`Start the relay, and wait until it logs "mode changed"`):
 		o.start()
 		o.relay.Await(o.t, 0, "mode changed")
+	case has(`Wait until the relay logs "mode changed"`):
+		o.Await(`SELECT mode = 'replication' FROM outbox_relay`)
+	case has("If it exits because the publication is still missing"):
+		if deployment.Query[bool](o.Deployment, `SELECT NOT EXISTS (SELECT FROM pg_publication)`) {
+			o.relay.MustEnd(o.t, exitConfig)
+			o.Exec(printed.SQL(o.t, o.relay.LastError(o.t)))
+			o.start()
+		}
+	case has("If it exits instead"):
+		o.relay.AwaitReady(o.t)
 	case has("Start the relay"):
 		o.start()
 	case has(`logs "streaming" with a confirmed_lsn`):

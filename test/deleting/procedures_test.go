@@ -87,6 +87,50 @@ func TestProcedureOfRunningRelay(t *testing.T) {
 	})
 }
 
+func TestProcedureForAPublicationThatStaysDropped(t *testing.T) {
+	t.Parallel()
+	withBothWriters(t, func(t *testing.T, deletes bool) {
+		r := setUp(t, deletes, noRecovery)
+		r.stream()
+		r.commit(`DROP PUBLICATION outbox_relay; ` + r.InsertSQL())
+		r.relay.MustEnd(t, exitOperator)
+		r.resolve(printed.Read(t, r.relay.LastError(t)).Steps)
+	})
+}
+
+func TestProcedureWhilePollingWithoutAPublication(t *testing.T) {
+	t.Parallel()
+	withBothWriters(t, func(t *testing.T, deletes bool) {
+		r := setUp(t, deletes)
+		r.stream()
+		r.checkpointRows()
+		r.Exec(`DROP PUBLICATION outbox_relay; ` + r.InsertSQL())
+		message := r.awaitError("To create the publication")
+		r.writeEvent()
+		printed.Golden(t, "polling-without-publication", message)
+		r.resolve(printed.Read(t, message).Steps)
+	})
+}
+
+func TestProcedureForAMovedSlotAndReusedPositions(t *testing.T) {
+	t.Parallel()
+	withBothWriters(t, func(t *testing.T, deletes bool) {
+		r := setUp(t, deletes)
+		r.stream()
+		r.checkpointRows()
+		message := printed.Read(t, r.exitAfter(func(r *rig) {
+			r.Exec(resetSequenceSQL + "; " + r.InsertSQL())
+			r.Exec(advanceSQL)
+		}, exitOperator))
+		requireInOrder(t, message.Steps[0].Text, `If any writer deletes its rows, skip to "Deleted rows"`)
+		if deletes {
+			r.resolve(message.Alternatives)
+		} else {
+			r.resolve(message.Steps[1:])
+		}
+	})
+}
+
 // checkpointRows delivers three rows that stay in the table.
 func (r *rig) checkpointRows() {
 	r.t.Helper()

@@ -92,6 +92,7 @@ func TestReusedPositionsBesideDeletingWriter(t *testing.T) {
 	r.AwaitWrites()
 	remedy := r.awaitRemedy()
 	requireInOrder(t, remedy, "positions were reused", `If any writer deletes its rows, skip to "Deleted rows"`, "run:")
-	r.stream(printed.Words(t, printed.Choice(t, remedy, "Deleted rows:"))...)
+	r.Exec(printed.Choice(t, remedy, "Deleted rows:"))
+	r.stream(printed.Words(t, printed.Choice(t, remedy, "Then start with"))...)
 	r.RequireDelivered()
 }

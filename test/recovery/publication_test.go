@@ -30,7 +30,7 @@ func TestPublicationDroppedAndRecreated(t *testing.T) {
 			r.Exec(dropPublicationSQL)
 			r.AwaitWrites()
 			r.AwaitDelivery() // by polling
-			r.awaitLog(0, `no longer exists; run:`)
+			r.awaitLog(0, `To create the publication, run:`)
 			r.Exec(createPublicationSQL)
 		})
 
@@ -47,7 +47,7 @@ func TestRecoveryAdvancesASlotThatWasInUse(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
 	r.Exec(dropPublicationSQL)
-	r.awaitLog(0, `no longer exists; run:`)
+	r.awaitLog(0, `To create the publication, run:`)
 	release := r.holdSlot()
 	r.AwaitWrites()
 	r.Exec(createPublicationSQL)

@@ -7,6 +7,7 @@ const (
 	StopWriters     = "Stop writers that delete their rows"
 	StopWALWriters  = StopWriters + " or emit logical messages"
 	AndStopPruner   = ", and stop the pruner or any other cleanup job"
+	AndStopCleanup  = ", and any cleanup job other than the pruner"
 	StreamingSignal = `logs "streaming" with a confirmed_lsn`
 	AwaitStreaming  = "Wait until the relay " + StreamingSignal
 	StartWriters    = "Start the writers"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // explainRename replaces the advice to run the setup if the relay may have been renamed. The setup would start after the waiting events.
@@ -41,4 +42,20 @@ func (s *stream) completeAdvice(err error) error {
 		store := progress.Store{Table: cfg.Progress, Relay: cfg.Slot}
 		return repair.Continue(err, repair.Run("To accept the moved slot", store.ForgetLimitSQL()), restart)
 	}
+}
+
+// droppedPublication is the error of a relay that polls until its publication is back.
+func droppedPublication(name, create string) error {
+	procedure := repair.Procedure{
+		Cause:   fmt.Errorf("publication %q no longer exists", name),
+		Details: []string{repair.LosingEvents},
+		Steps: []repair.Step{
+			repair.Do(repair.StopWriters + repair.AndStopCleanup),
+			repair.Run("To create the publication", create),
+			repair.Do(`Wait until the relay logs "` + modeChangedMessage + `"`),
+			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
+		},
+		Link: "docs/runbook.md#repairing-the-publication",
+	}
+	return replication.Configuration.Problem("no_publication", "%w", procedure.Problem())
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -52,8 +51,7 @@ func (s *Settings) requirePublished(ctx context.Context) error {
 // unpublished returns why new rows of some of the given tables would not reach the slot whole, or nil.
 func unpublished(config *start.Config, facts start.Facts, tables []uint32) (err error) {
 	if facts.Publication == nil && facts.Slot != nil { // a migration that has dropped it would fail to create it again
-		missing := &replication.Remedy{Err: fmt.Errorf("publication %q no longer exists", config.Publication), SQL: []string{start.PublicationSQL(config, &facts)}}
-		return replication.Configuration.Problem("no_publication", "%w", missing)
+		return droppedPublication(config.Publication, start.PublicationSQL(config, &facts))
 	}
 	facts.Tables = slices.DeleteFunc(slices.Clone(facts.Tables), func(t start.Table) bool { return !slices.Contains(tables, t.OID) })
 	for _, problem := range start.Decide(config, &facts, &start.Memory{HadSlot: true}).Problems {

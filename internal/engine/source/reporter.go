@@ -233,8 +233,8 @@ func (r leaseReporter) TookOver(owner string) {
 
 func (r leaseReporter) Vanished(table string, numbers int64) {
 	r.observer.PositionsVanished(numbers)
-	r.log.Error().Str("table", table).Int64("numbers", numbers).
-		Msg("outbox rows were deleted before they were read, and polling cannot recover them; " + progress.VanishedAdvice)
+	r.log.Error().Err(progress.Vanished(table)).Str("table", table).Int64("numbers", numbers).
+		Msg("outbox rows were deleted before they were read, and polling cannot recover them")
 }
 
 func (r leaseReporter) NumberedAnew(table string, from int64) {

@@ -89,6 +89,7 @@ func TestRemedyForWraparoundKeepsDeadLettersAndUndeliveredRows(t *testing.T) {
 	r.exec(`UPDATE outbox_relay SET state = state - 'dead'`)
 	err = r.pass()
 	r.refused(err, replication.Human, "2^31", "-verify")
+	printed.Golden(t, "wraparound", strings.Replace(err.Error(), printed.SQL(t, err.Error()), "DELETE FROM the delivered old rows;", 1))
 	r.paste(printed.SQL(t, err.Error()))
 	r.want("4")
 
