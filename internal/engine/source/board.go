@@ -34,7 +34,8 @@ type view struct {
 	recovery      Recovery
 	searching     bool // see Status.Searching
 	switchBlocked error
-	heldBack      string // why the server waits for a standby
+	blockedSince  time.Time // of that switch
+	heldBack      string    // why the server waits for a standby
 	heldBackAt    time.Time
 	contactAt     time.Time // when PostgreSQL last responded to the watcher or a standby relay
 }

@@ -99,8 +99,19 @@ func (r *reporter) becameLeader(message string) {
 	}
 }
 
+// openWriterGrace is how long a mode switch waits for writers without a warning. A busy outbox always has some.
+const openWriterGrace = 3 * time.Second
+
 func (r *reporter) switchBlocked(err error) {
-	r.board.update(func(v *view) { v.switchBlocked = err })
+	r.board.update(func(v *view) {
+		if v.switchBlocked == nil {
+			v.blockedSince = time.Now()
+		}
+		v.switchBlocked = err
+	})
+	if errors.Is(err, checkpoint.ErrWritersOpen) && time.Since(r.board.read().blockedSince) < openWriterGrace {
+		return
+	}
 	r.switchLog.FailedBy(replication.Reason(err), err)
 }
 

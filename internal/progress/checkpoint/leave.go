@@ -39,9 +39,12 @@ func (s *Session) Leave(ctx context.Context, acked func() pglogrepl.LSN, blocked
 	})
 }
 
+// ErrWritersOpen is in every error of WritersOpen.
+var ErrWritersOpen = errors.New("transactions that write to the outbox are still open or prepared")
+
 // WritersOpen describes the transactions that a mode switch waits for.
 func WritersOpen(transactions int) error {
-	return fmt.Errorf("%d transactions that write to the outbox are still open or prepared", transactions)
+	return fmt.Errorf("%d %w", transactions, ErrWritersOpen)
 }
 
 // Barrier is Leave for a caller that follows the acknowledgements itself. It waits for the open
