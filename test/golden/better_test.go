@@ -40,7 +40,7 @@ var betterCases = map[string]better{
 	},
 	"lookup": {
 		reason: "both stop at the event whose schema nobody has registered; the relay says which one it is, and what can be done",
-		code:   exitHuman, says: "auto.register.schemas=true",
+		code:   exitHuman, says: "register a schema for these events under that subject",
 	},
 	"conv-binary-nodelegate": {
 		reason: "Debezium fails at the first row; the table shows at once that the converter cannot take the column",
