@@ -52,7 +52,9 @@ func (v *view) SchemaByID(ctx context.Context, id uint32) (string, error) {
 	return found.Schema, nil
 }
 
-func (v *view) Readable(data []byte, schema string) []byte { return readableWith(v.parse, data, schema) }
+func (v *view) Readable(data []byte, schema string) []byte {
+	return readableWith(v.parse, data, schema)
+}
 
 func (v *view) parse(text string) (_ *avro.Schema, err error) {
 	if len(v.parsed) >= maxParsed {

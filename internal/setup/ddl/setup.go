@@ -103,7 +103,7 @@ func (s *Setup) SQL() ([]string, error) {
 func ifDirect(statement string) string {
 	return "-- If a client other than psql runs this script on a direct connection, uncomment the next line.\n-- " + statement + ";\n" + do(`BEGIN
     IF (SELECT reset_val = 'psql' FROM pg_catalog.pg_settings WHERE name = 'application_name') THEN
-        ` + statement + `;
+        `+statement+`;
     END IF;
 END`)
 }
