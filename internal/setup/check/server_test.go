@@ -100,6 +100,10 @@ func TestSlotInUse(t *testing.T) {
 	r.judgeSoon(t, "postgresql.slot", func(f check.Finding) bool {
 		return f.Level == check.OK && strings.Contains(f.Message, "another (pid ")
 	})
+	r.db.Exec(t, "ALTER PUBLICATION outbox_relay SET (publish = 'insert, update')") // now it looks newer than the slot
+	if got := worst(t, r.run(t), "postgresql.publication"); got.Level != check.OK {
+		t.Errorf("beside a running reader, got %+v", got)
+	}
 
 	other := newRig(t, nil)
 	other.config.Replication.Slot = slot
