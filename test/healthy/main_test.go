@@ -1,4 +1,4 @@
-// Package healthy_test requires that deployments in good order raise no false alarm.
+// Package healthy_test requires that healthy deployments raise no false alarm.
 package healthy_test
 
 import (

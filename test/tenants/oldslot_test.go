@@ -17,7 +17,6 @@ func (r *rig) stopAndReleaseSlot() {
 
 func (r *rig) requireNoRecovery() {
 	r.t.Helper()
-	r.must(r.judge().ExactlyOnce())
 	if log := r.relay.Stderr(); strings.Contains(log, recoveryStarted) {
 		r.t.Errorf("the slot is intact, but the relay logged:\n%s", log)
 	}
@@ -32,6 +31,7 @@ func TestTenantJoinsAnOldSlotWithoutARecovery(t *testing.T) {
 	r.setUp()
 	r.write("public", "t1", "t2")
 	r.restart()
+	r.must(r.judge().ExactlyOnce())
 	r.requireNoRecovery()
 }
 
@@ -44,9 +44,7 @@ func TestFirstTenantLeavesAnOldSlotWithoutARecovery(t *testing.T) {
 	r.write("t1")
 	r.relay = r.Relay(tablesOption, "t1.outbox").Listening(t)
 	r.AwaitDelivery()
-	if log := r.relay.Stderr(); strings.Contains(log, recoveryStarted) {
-		t.Errorf("the slot is intact, but the relay logged:\n%s", log)
-	}
+	r.requireNoRecovery()
 }
 
 // Only the new tenant writes, so that no other table reveals the damage.

@@ -15,7 +15,7 @@ func wayOut(t *testing.T, err error) []string {
 	t.Helper()
 	words := printed.Words(t, printed.Choice(t, err.Error(), "To skip this event"))
 	if len(words) != 2 || words[0] != "-skip.lsn" {
-		t.Fatalf("no way out in %v", err)
+		t.Fatalf("no remedy in %v", err)
 	}
 	return words
 }
