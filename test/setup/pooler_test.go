@@ -44,14 +44,38 @@ func TestOnlyADirectSessionGetsALockTimeout(t *testing.T) {
 	}
 }
 
-func TestAnotherClientGetsALockTimeoutByFollowingTheScript(t *testing.T) {
+func TestOtherClientsOfThePrintedScript(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`)
-	r.exec(buildSpySQL)
-	r.env = append(r.env, "PGAPPNAME=migrations")
-	r.mustShell(r.command + ` -mode polling -print-ddl | sed -E 's/^-- ((RE)?SET lock_timeout)/\1/'` + toPSQL)
-	if got := pgtest.Lines(t, r.db, `SELECT lock_timeout FROM builds`); !slices.Equal(got, []string{"1min"}) {
-		t.Errorf("the index was built with lock_timeout %q, want 1min", got)
+	const setName = "SET application_name = 'migrations';"
+	for name, test := range map[string]struct {
+		env         []string
+		firstSQL    string
+		pooled      bool
+		lockTimeout string
+	}{
+		"named":             {env: []string{"PGAPPNAME=migrations"}, lockTimeout: "1min"},
+		"unnamed":           {env: []string{"PGAPPNAME="}, lockTimeout: "1min"},
+		"like JDBC":         {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, lockTimeout: "1min"},
+		"named, pooled":     {env: []string{"PGAPPNAME=migrations"}, pooled: true, lockTimeout: "0"},
+		"like JDBC, pooled": {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, pooled: true, lockTimeout: "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`)
+			r.exec(buildSpySQL)
+			r.env = append(r.env, test.env...)
+			if test.pooled {
+				r.env = append(r.env, "ADMIN_URL="+pooler.Start(t, r.db.Server)(r.db.Name))
+			}
+			const lastSQL = "CREATE TABLE afterwards AS SELECT current_setting('lock_timeout');"
+			r.mustShell(fmt.Sprintf("{ echo %q && %s -mode polling -print-ddl && echo %q; }", test.firstSQL, r.command, lastSQL) + toPSQL)
+			if got := pgtest.Lines(t, r.db, `TABLE builds`); !slices.Equal(got, []string{test.lockTimeout}) {
+				t.Errorf("the index was built with lock_timeout %q, want %s", got, test.lockTimeout)
+			}
+			if got := pgtest.Lines(t, r.db, `TABLE afterwards`); !slices.Equal(got, []string{"0"}) {
+				t.Errorf("the script left lock_timeout at %q", got)
+			}
+		})
 	}
 }
 

@@ -86,10 +86,9 @@ func (s *Setup) SQL() ([]string, error) {
 		statements = append(statements, "-- Set up the outbox. If a lock times out, run the script again.\n"+s.forEach(group, Never, blocks...))
 	}
 	if len(indexes) > 0 {
-		statements = append(statements, "-- A concurrent build waits for older transactions. Limit that wait if psql is connected directly,\n"+
-			"-- because a pooler would pass the setting on to its other clients.\n"+ifDirect("SET lock_timeout = '"+ConcurrentLockTimeout+"'"))
+		statements = append(statements, limitIndexWaits())
 		statements = append(statements, indexes...)
-		statements = append(statements, "-- The remaining statement sets its own timeout.\n"+ifDirect("RESET lock_timeout"))
+		statements = append(statements, resetIndexWaits())
 	}
 	for group := range slices.Chunk(names, perStatement) {
 		statements = append(statements, "-- Complete the outbox.\n"+s.forEach(group, Never, skippedBlock, index("EXCEPTION", "this script again")))
@@ -97,13 +96,24 @@ func (s *Setup) SQL() ([]string, error) {
 	return statements, nil
 }
 
-// ifDirect runs a statement only in a backend that psql itself has started. A pooler starts its backends without a name
-// or under its own, and passes a client's name on with SET, which leaves reset_val alone. SQL cannot tell any
-// other client from a pooler, so the script leaves that decision to its reader.
-func ifDirect(statement string) string {
-	return "-- If a client other than psql runs this script on a direct connection, uncomment the next line.\n-- " + statement + ";\n" + do(`BEGIN
-    IF (SELECT reset_val = 'psql' FROM pg_catalog.pg_settings WHERE name = 'application_name') THEN
-        `+statement+`;
+// limitIndexWaits sets the session's lock_timeout, unless the backend is visibly a pooler's. A pooler passes its client's name on
+// with SET. The JDBC driver can set its own name in that way too, but it sends a time zone when it connects, which a pooler does not.
+// SQL cannot recognize a pooler that has passed no name on, so the script's comment covers that case.
+func limitIndexWaits() string {
+	return "-- A concurrent build waits for older transactions. Limit that wait, unless PgBouncer would pass the setting on to\n" +
+		"-- other clients. Delete this statement if you use another pooler, or PgBouncer without an application_name.\n" + do(`BEGIN
+    IF (SELECT source <> 'session' FROM pg_catalog.pg_settings WHERE name = 'application_name')
+        OR (SELECT source = 'client' FROM pg_catalog.pg_settings WHERE name = 'TimeZone') THEN
+        SET lock_timeout = '`+ConcurrentLockTimeout+`';
+    END IF;
+END`)
+}
+
+// resetIndexWaits leaves any other value alone, because it may be a pool's own.
+func resetIndexWaits() string {
+	return "-- The remaining statement sets its own timeout.\n" + do(`BEGIN
+    IF pg_catalog.current_setting('lock_timeout') = '`+ConcurrentLockTimeout+`' THEN
+        RESET lock_timeout;
     END IF;
 END`)
 }
