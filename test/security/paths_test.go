@@ -99,9 +99,24 @@ func TestShortContentInPlaceOfAPathIsNotPrinted(t *testing.T) {
 
 func TestPrintedFileSaysHowToKeepABareName(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{"db-password": "./NAME", "./db-password": "\ndatabase.password.file=./db-password\n"} {
+	for name, want := range map[string]string{"shop2": "./NAME", "./shop2": "\ndatabase.password.file=./shop2\n"} {
 		if out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name); !strings.Contains(out, want) {
 			t.Errorf("the output for %s lacks %q:\n%s", name, want, out)
+		}
+	}
+}
+
+func TestPrintedFileKeepsTheUsualNamesOfSecretFiles(t *testing.T) {
+	t.Parallel()
+	for name, kept := range map[string]bool{
+		"db-password": true, "pgpass": true, "DATABASE_PASSWORD": true, "relay_secret": true,
+		"SuperSecret": false, "s3cr3t-pw": false, "correct-horse-battery-staple": false,
+	} {
+		out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name)
+		if !kept {
+			hides(t, "the printed file", out, name)
+		} else if !strings.Contains(out, "\ndatabase.password.file="+name+"\n") {
+			t.Errorf("the printed file lacks %s:\n%s", name, out)
 		}
 	}
 }

@@ -29,7 +29,11 @@ var (
 		`^[\pL\d_. -]+([/\\][\pL\d_. -]+)+$`,             // it has a directory
 		`^[\pL\d_. -]*\.[a-z][a-z\d]*$`,                  // it has an extension
 	}, "|"))
+	// secretFileName matches the usual names of such files, as in db-password, pgpass or KAFKA_SECRET.
+	secretFileName = regexp.MustCompile(`^([a-z_-]*(` + secretWords + `)|[A-Z_-]*(` + strings.ToUpper(secretWords) + `))$`)
 )
+
+const secretWords = `password|passwd|pass|pwd?|secret|token|key|credentials?|url`
 
 // IsContent reports that a value which should be a path looks like a key, a token or a configuration instead.
 // It is false for the path of any existing file, so that no working configuration depends on the guess.
@@ -41,6 +45,12 @@ func IsContent(value string) bool {
 // MayBePassword is IsContent for a file whose content can be any text. Only what looks like a path counts as one.
 func MayBePassword(value string) bool {
 	return IsContent(value) || (value != "" && !usualPath.MatchString(value) && !exists(value))
+}
+
+// LooksLikePassword is MayBePassword, except for the usual names of a secret's file. A printed configuration must keep those,
+// because it is often written before the file exists, or outside the systemd unit that provides the file.
+func LooksLikePassword(value string) bool {
+	return MayBePassword(value) && !secretFileName.MatchString(value)
 }
 
 // CheckPaths returns ErrNotPath if a value IsContent. It precedes a call that opens files without Read.
