@@ -36,11 +36,11 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 	isTracked := func(oid uint32) bool {
 		return slices.ContainsFunc(rows, func(row progress.Listing) bool { return row.OID == oid })
 	}
-	marked, err := dbstate.Marked(ctx, conn)
-	if err != nil {
-		return nil, err
-	}
 	if !locked { // A publication of all tables can have thousands, and the watch repeats this every few seconds.
+		marked, err := dbstate.Marked(ctx, conn)
+		if err != nil {
+			return nil, err
+		}
 		published = slices.DeleteFunc(published, func(r dbstate.Relation) bool { return !isTracked(r.OID) && !marked[r.OID] && r.Name != defaultOutbox })
 	}
 	tables, err := dbstate.Describe(ctx, conn, published, dbstate.Details{Access: true})
