@@ -10,8 +10,6 @@ import (
 // The procedures in this file are for a slot whose content cannot be read. None of them is a Remedy, because a program
 // that executed their statements would discard events.
 
-const undecodableGuide = "docs/recovery.md#a-slot-that-cannot-be-decoded"
-
 // dropAndResend advises to give up a slot, and to send the events from the table.
 func dropAndResend(slot string, cause error, details ...string) error {
 	return &repair.Procedure{
@@ -28,7 +26,7 @@ func dropAndResend(slot string, cause error, details ...string) error {
 			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),
 			repair.Do("Remove the added option, and restart the pruner"),
 		},
-		Link: undecodableGuide,
+		Link: repair.UndecodableSlotGuide,
 	}
 }
 
@@ -50,7 +48,7 @@ func (s *Stream) skipTransaction(cause error, details ...string) error {
 			repair.Do("Stop all relays of this slot"),
 			repair.Run("To move the slot past the transaction, which skips its events", advance),
 		},
-		Link: undecodableGuide,
+		Link: repair.UndecodableSlotGuide,
 	}}
 }
 
@@ -63,6 +61,6 @@ func unreadableStream(reason string, cause error) error {
 			repair.Do("Start the relay again. If it reports a lost slot, follow that message"),
 			repair.Do("If this error returns, look for its cause in PostgreSQL's log, and in any proxy between the relay and the server"),
 		},
-		Link: undecodableGuide,
+		Link: repair.UndecodableSlotGuide,
 	})
 }

@@ -60,7 +60,7 @@ func Vanished(table string) error {
 		Steps: []repair.Step{
 			repair.Do(repair.StopWriters + repair.AndStopCleanup),
 			repair.Do("If the relay's former slot still exists, copy it as the link describes, because a switch to replication discards its events"),
-			repair.Do(`Make every writer keep its rows, or let the relay switch to replication and wait until it logs "mode changed"`),
+			repair.Do("Make every writer keep its rows, or let the relay switch to replication and wait until it " + repair.ModeSignal),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
 		},
 		Link: "docs/runbook.md#outboxrelayeventsvanish",

@@ -42,15 +42,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 
 // recoverByPolling surrounds a statement after which the relay polls until it has a new slot.
 func recoverByPolling(fix repair.Step) *repair.Procedure {
-	return &repair.Procedure{
-		Details: []string{repair.LosingEvents},
-		Steps: []repair.Step{
-			repair.Do(repair.StopWriters + repair.AndStopCleanup),
-			fix,
-			repair.Do(`Start the relay, and wait until it logs "mode changed"`),
-			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
-		},
-	}
+	return repair.WhilePolling(fix, repair.Do("Start the relay, and wait until it "+repair.ModeSignal))
 }
 
 // The remaining procedures are for a readable slot, which has the only copy of an event whose row was deleted. Such a writer's

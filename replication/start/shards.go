@@ -194,7 +194,7 @@ func (j *judge) unpublishedShards(statements []string) error {
 			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
 			repair.Do("Remove the added option, and restart the pruner"),
 		},
-		Link: "docs/recovery.md#a-slot-that-cannot-be-decoded",
+		Link: repair.UndecodableSlotGuide,
 	}
 	return procedure.Problem()
 }

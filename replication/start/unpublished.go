@@ -53,7 +53,7 @@ func slotWithoutPublication(cause error, create string) *repair.Procedure {
 			repair.Do("Start the relay, and let it catch up. If it exits, follow its new message"),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),
 		},
-		Link: "docs/recovery.md#a-slot-that-cannot-be-decoded",
+		Link: repair.UndecodableSlotGuide,
 	}
 }
 

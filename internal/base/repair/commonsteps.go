@@ -1,5 +1,7 @@
 package repair
 
+import "slices"
+
 // Several procedures share these sentences. The writers start only once the slot gets every new event, and the missing events
 // are written again after that, or they could be lost a second time.
 const (
@@ -10,10 +12,24 @@ const (
 	AndStopCleanup  = ", and any cleanup job other than the pruner"
 	StreamingSignal = `logs "streaming" with a confirmed_lsn`
 	AwaitStreaming  = "Wait until the relay " + StreamingSignal
+	ModeChanged     = "mode changed" // the message that the relay logs
+	ModeSignal      = `logs "` + ModeChanged + `"`
+	AwaitModeChange = "Wait until the relay " + ModeSignal
 	StartWriters    = "Start the writers"
 	WriteAgain      = "Have the application write again the undelivered events whose rows were deleted"
 	WriteAllAgain   = WriteAgain + ", and the undelivered messages"
 )
+
+// UndecodableSlotGuide is the manual's section for a slot whose content cannot be read.
+const UndecodableSlotGuide = "docs/recovery.md#a-slot-that-cannot-be-decoded"
+
+// WhilePolling surrounds steps during which the relay polls. The last of them must wait until it has a new slot.
+func WhilePolling(steps ...Step) *Procedure {
+	return &Procedure{
+		Details: []string{LosingEvents},
+		Steps:   slices.Concat([]Step{Do(StopWriters + AndStopCleanup)}, steps, []Step{Do(StartWriters + ". " + WriteAgain)}),
+	}
+}
 
 // Audit returns the step that finds and resends the rows that a slot has missed. Only the binary has those commands.
 func Audit(condition string) Step {

@@ -36,7 +36,7 @@ func (s *stream) completeAdvice(err error) error {
 		return repair.Continue(err,
 			repair.Do(repair.StopWriters),
 			repair.Do("Start the relay. Slot recovery then sends that transaction's events from the table. If a row cannot be read there either, delete it"),
-			repair.Do(`Wait until the relay logs "mode changed"`),
+			repair.Do(repair.AwaitModeChange),
 			repair.Do(repair.StartWriters+". "+repair.WriteAgain))
 	default:
 		store := progress.Store{Table: cfg.Progress, Relay: cfg.Slot}
@@ -46,16 +46,8 @@ func (s *stream) completeAdvice(err error) error {
 
 // droppedPublication is the error of a relay that polls until its publication is back.
 func droppedPublication(name, create string) error {
-	procedure := repair.Procedure{
-		Cause:   fmt.Errorf("publication %q no longer exists", name),
-		Details: []string{repair.LosingEvents},
-		Steps: []repair.Step{
-			repair.Do(repair.StopWriters + repair.AndStopCleanup),
-			repair.Run("To create the publication", create),
-			repair.Do(`Wait until the relay logs "` + modeChangedMessage + `"`),
-			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
-		},
-		Link: "docs/runbook.md#repairing-the-publication",
-	}
+	procedure := repair.WhilePolling(repair.Run("To create the publication", create), repair.Do(repair.AwaitModeChange))
+	procedure.Cause = fmt.Errorf("publication %q no longer exists", name)
+	procedure.Link = "docs/runbook.md#repairing-the-publication"
 	return replication.Configuration.Problem("no_publication", "%w", procedure.Problem())
 }

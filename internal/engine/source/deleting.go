@@ -41,7 +41,7 @@ func (a *assessment) deletedRows() {
 	if found == nil {
 		return
 	}
-	const untilSlot = `polling would miss them until the relay has a slot: stop those writers until it logs "` + modeChangedMessage + `"`
+	const untilSlot = "polling would miss them until the relay has a slot: stop those writers until it " + repair.ModeSignal
 	switch {
 	case state.Requested == polling.Polls:
 		a.add(AboutDeletedRows, Risky, found.Explain("so polling would lose them"))

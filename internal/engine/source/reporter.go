@@ -20,9 +20,6 @@ import (
 
 const heldBackMessage = "PostgreSQL is withholding events until a standby server confirms them"
 
-// modeChangedMessage is what remedies tell the operator to wait for.
-const modeChangedMessage = "mode changed"
-
 // reporter passes the events of a source to the log, the Observer and the board.
 type reporter struct {
 	log          zerolog.Logger
@@ -127,7 +124,7 @@ func (r *reporter) pollsUntilSlotIsReady(firstStart bool) {
 
 func (r *reporter) modeChanged(mode polling.Mode) {
 	r.switchLog.Recovered()
-	r.log.Info().Str("mode", string(mode)).Msg(modeChangedMessage)
+	r.log.Info().Str("mode", string(mode)).Msg(repair.ModeChanged)
 }
 
 // closed logs a failure to close a connection, which loses nothing.

@@ -1,0 +1,45 @@
+package source
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
+)
+
+// advancingAdvice stands for the stream's error, whose text has its own golden file in package replication.
+type advancingAdvice struct{ error }
+
+func (a advancingAdvice) Unwrap() error { return a.error }
+
+func (advancingAdvice) AdvisesAdvancingSlot() {}
+
+func TestIncidentMessages(t *testing.T) {
+	t.Parallel()
+	unreadable := fmt.Errorf(`read from slot "outbox_relay": %w`, advancingAdvice{&repair.Procedure{
+		Cause: errors.New("a row is too large"),
+		Steps: []repair.Step{
+			repair.Do("Stop all relays of this slot"),
+			repair.Run("To move the slot past the transaction", "SELECT pg_replication_slot_advance('outbox_relay', '0/101')"),
+		},
+		Link: repair.UndecodableSlotGuide,
+	}})
+	complete := func(session *checkpoint.Session, recovers bool) error {
+		s := &stream{progress: session, settings: Settings{Recover: recovers}}
+		s.settings.Replication.Slot = "outbox_relay"
+		s.settings.Replication.Progress = replication.Name{Schema: "public", Table: "outbox_relay"}
+		return s.completeAdvice(unreadable)
+	}
+	for name, err := range map[string]error{
+		"skip-without-progress-row": complete(nil, false),
+		"skip-without-recovery":     complete(&checkpoint.Session{}, false),
+		"skip-with-recovery":        complete(&checkpoint.Session{}, true),
+		"publication-dropped":       droppedPublication("outbox_relay", "CREATE PUBLICATION outbox_relay FOR TABLE public.outbox"),
+	} {
+		printed.Golden(t, name, err.Error())
+	}
+}
