@@ -256,11 +256,6 @@ func (r *round) restartRelays(ctx context.Context, newOptions bool) error {
 		if !r.awaitsOperator(code) && !newOptions {
 			return fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
 		}
-		// After a swap, no progress row shows that the relay has polled, so its first slot needs the option.
-		polled := r.plan.polling || r.plan.has(func(k *kind) bool { return k.replaces }) && r.logged("slot recovery started") > 0
-		if polled && strings.Contains(one.current().Tail(1), "If this is the first start, add -slot.create") {
-			r.createsSlot.Store(true)
-		}
 		if err := one.start(); err != nil {
 			return err
 		}

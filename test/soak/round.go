@@ -44,7 +44,6 @@ type round struct {
 	polls           atomic.Bool // the mode in which relays are started
 	listsRetired    atomic.Bool // they are also given the old table of a swap
 	listsPartitions atomic.Bool // or the first partition of each table
-	createsSlot     atomic.Bool // and -slot.create
 	interventions   int         // of the operator
 	followed        []string    // the advice that the operator has executed
 	recoveries      int         // of the slot, as logged
@@ -176,9 +175,6 @@ func (r *round) launch(more ...string) (*procs.Proc, error) {
 	}, r.plan.options...)
 	if r.plan.transactional {
 		args = append(args, "-transactional.id", r.name)
-	}
-	if r.createsSlot.Load() {
-		args = append(args, "-slot.create")
 	}
 	if r.plan.deployment != nil {
 		args = append(args, r.recordOptions()...)
