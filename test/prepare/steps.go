@@ -25,7 +25,7 @@ const generatedColumnsMajor = 18
 // quickSteps prepare make test.
 func quickSteps() []step {
 	steps := []step{{name: "PostgreSQL", run: postgres(0)}}
-	for _, major := range []int{pgtest.OldestMajor, generatedColumnsMajor, pgtest.NewestMajor} {
+	for _, major := range []int{pgtest.OldestMajor, pgtest.NewestMajor} {
 		steps = append(steps, step{name: fmt.Sprint("PostgreSQL ", major), run: postgres(major)})
 	}
 	steps = append(steps,
@@ -44,6 +44,7 @@ func quickSteps() []step {
 // slowSteps prepare what make qualify adds.
 func slowSteps() []step {
 	steps := []step{
+		{name: fmt.Sprint("PostgreSQL ", generatedColumnsMajor), run: postgres(generatedColumnsMajor)},
 		{name: "Debezium", run: find(debezium.Fetch)},
 		{name: "an older Debezium", run: find(debezium.FetchOld)},
 		{name: "pg_upgrade and pg_dump", run: completePostgres},
