@@ -17,10 +17,13 @@ var (
 	slow string
 )
 
+// IsSuite reports whether a package, such as ./test/e2e, is one of the suites and not a part of the product.
+func IsSuite(dir string) bool { return strings.HasPrefix(dir, "./test/") }
+
 // IsLong reports whether a top-level test that needs more than Go is outside the quick tier. dir is its package, such as ./router.
 func IsLong(dir, name string) bool {
 	isIn := func(list string) bool { return slices.Contains(strings.Split(list, "\n"), dir+" "+name) }
-	if strings.HasPrefix(dir, "./test/") {
+	if IsSuite(dir) {
 		return !isIn(quick)
 	}
 	return isIn(slow)

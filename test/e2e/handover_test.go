@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pooler"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -76,7 +75,6 @@ func newPair(t *testing.T, mode string) *pair {
 	}
 	args := []string{"-mode", mode, "-client.id"}
 	if mode == "polling" { // signals must work without a session of their own
-		need.Tool(t, "pgbouncer")
 		args = append([]string{"-database.url", pooler.Start(t, p.server)(p.db.Name)}, args...)
 	}
 	p.leader = p.stream(t, append(args, leaderClient)...)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
@@ -21,7 +22,7 @@ func (r *rig) paste(script string) {
 	for _, table := range []string{"outbox", "outbox_relay", "outbox_pruner"} {
 		r.exec(`ALTER TABLE ` + table + ` OWNER TO ` + admin)
 	}
-	psql := exec.CommandContext(r.ctx(), "psql", "-Xq", "-v", "ON_ERROR_STOP=1", strings.Replace(r.db.DSN, "postgres@", admin+"@", 1))
+	psql := exec.CommandContext(r.ctx(), need.Tool(r.t, "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", strings.Replace(r.db.DSN, "postgres@", admin+"@", 1))
 	psql.Stdin = strings.NewReader(script)
 	if output, err := psql.CombinedOutput(); err != nil || script == "" {
 		r.t.Fatalf("the script %q fails: %v\n%s", script, err, output)

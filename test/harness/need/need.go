@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test"
 	_ "github.com/outbox-relay/outbox-relay/test/harness/testenv" // tools and servers must not depend on the user's shell
 )
 
@@ -48,6 +49,16 @@ func Tool(t testing.TB, name string) string {
 		Missing(t, "%v; .ci/setup installs the tools that the tests need", err)
 	}
 	return path
+}
+
+// InSuites is Tool for the tests of the suites, which run an operator's commands. It leaves the product's own tests alone.
+func InSuites(t testing.TB, tools ...string) {
+	t.Helper()
+	if test.IsSuite(packageDir(t)) {
+		for _, name := range tools {
+			Tool(t, name)
+		}
+	}
 }
 
 // SkipExamplesIfShort is for a TestMain whose examples need a server. An example cannot skip itself.

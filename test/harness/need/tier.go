@@ -22,12 +22,17 @@ func skipIfLong(t testing.TB) {
 	if !isTest || os.Getenv(envLong) != "" || flag.Lookup("test.run").Value.String() != "" {
 		return
 	}
-	program, ok := debug.ReadBuildInfo()
-	if !ok || !strings.HasPrefix(program.Path, module) {
-		t.Fatal("cannot find the tier of this test, because its program does not name its package")
-	}
-	dir := "." + strings.TrimSuffix(strings.TrimPrefix(program.Path, module), ".test")
-	if name, _, _ := strings.Cut(t.Name(), "/"); test.IsLong(dir, name) {
+	if name, _, _ := strings.Cut(t.Name(), "/"); test.IsLong(packageDir(t), name) {
 		t.Skipf("long test: set %s=1, or select it with -run", envLong)
 	}
+}
+
+// packageDir returns the directory of the package under test, such as ./router.
+func packageDir(t testing.TB) string {
+	t.Helper()
+	program, ok := debug.ReadBuildInfo()
+	if !ok {
+		t.Fatal("cannot find the package of this test, because its program has no build information")
+	}
+	return "." + strings.TrimSuffix(strings.TrimPrefix(program.Path, module), ".test")
 }

@@ -23,7 +23,7 @@ const (
 )
 
 var one = shared.Server[*pgserver.Server, pgserver.Config]{
-	Name: "PostgreSQL server", Timeout: 2 * time.Minute, Fetch: pgserver.Prepare,
+	Name: "PostgreSQL server", Timeout: 2 * time.Minute, Fetch: pgserver.Prepare, Clients: []string{"psql"},
 	Start: pgserver.Start, Log: func(s *pgserver.Server) string { return s.LogTail(30) },
 }
 

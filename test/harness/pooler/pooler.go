@@ -16,6 +16,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/child"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -51,6 +52,7 @@ func StartWithoutUsers(t testing.TB, server *pgserver.Server, authType string) (
 
 func start(t testing.TB, program string, server *pgserver.Server, mode Mode, overrides ...string) (dsn func(database string) string) {
 	t.Helper()
+	program = need.Tool(t, program)
 	ports, err := freeport.Pick(1)
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +77,7 @@ func start(t testing.TB, program string, server *pgserver.Server, mode Mode, ove
 	})
 	process, err := child.Start("pgbouncer", exec.Command(program, args...))
 	if err != nil {
-		t.Fatalf("%v (Debian: apt install pgbouncer)", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if err := errors.Join(process.Kill(), reaper.Forget(process)); err != nil {

@@ -27,6 +27,8 @@ type Server[T io.Closer, C any] struct {
 	// Fetch downloads or builds what Start needs. It runs first, and Timeout does not apply to it. It may be nil.
 	Fetch func(context.Context, C) error
 	Log   func(T) string // the end of its log, for a test that failed; may be nil
+	// Clients are the programs with which the suites use such a server.
+	Clients []string
 
 	once    sync.Once
 	server  T
@@ -38,6 +40,7 @@ type Server[T io.Closer, C any] struct {
 func (s *Server[T, C]) Get(t testing.TB) T {
 	t.Helper()
 	need.FullSuite(t, "a "+s.Name)
+	need.InSuites(t, s.Clients...)
 	s.once.Do(func() {
 		var zero C
 		s.server, s.err = s.start(context.Background(), zero)
@@ -54,6 +57,7 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 func (s *Server[T, C]) New(t testing.TB, config C) T {
 	t.Helper()
 	need.FullSuite(t, "a "+s.Name)
+	need.InSuites(t, s.Clients...)
 	server, err := s.start(t.Context(), config)
 	if err != nil {
 		need.Installed(t, err)
