@@ -28,6 +28,7 @@ var procedures = map[string]func(*testing.T, *section){
 	withoutRecovery:             testGrantSelect,
 	deletingWriters:             testLostSlotOfDeletingWriters,
 	keepingRows:                 testStartKeepingRows,
+	tableForMessages:            testFromMessagesToRows,
 	futureEvents:                testOnlyFutureEvents,
 	draining:                    testDrain,
 	missingEvents:               testSlotReplaced,

@@ -1,16 +1,19 @@
 package runbook_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 const (
-	keepingRows  = "Starting to keep the rows"
-	futureEvents = "Giving up the missing events"
+	keepingRows      = "Starting to keep the rows"
+	tableForMessages = "Adding a table beside messages"
+	futureEvents     = "Giving up the missing events"
 )
 
 // The outbox is that of a migrated connector, without a position column.
@@ -31,6 +34,56 @@ func testStartKeepingRows(t *testing.T, s *section) {
 	o.Outage(o.DropSlot)
 	o.relay.Await(t, 0, "slot recovery complete")
 	o.RequireDelivered()
+}
+
+// The application writes an event between all steps, and each must arrive in the format of the messages.
+func testFromMessagesToRows(t *testing.T, s *section) {
+	const (
+		payload = `{"version":1}`
+		logged  = `SET ROLE app; WITH logged AS (
+			INSERT INTO audit.ledger VALUES (gen_random_uuid(), '%s', gen_random_uuid(), '` + payload + `') RETURNING *) %s FROM logged`
+		message = `SELECT pg_logical_emit_message(true, 'outbox',
+			jsonb_build_object('id', event, 'aggregatetype', kind, 'aggregateid', key, 'type', 'Changed', 'payload', body)::text)`
+		row = `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload) SELECT event, kind, key, 'Changed', body`
+	)
+	options := append(deletingConfig(t).Options,
+		"message.prefix.include.list=outbox", "value.converter=json", "value.converter.schemas.enable=false", "expand.json.failure=embed")
+	o := &operator{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: options}), t: t, pending: s.blocks}
+	o.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox;
+		CREATE ROLE app; GRANT USAGE ON SCHEMA audit TO app; GRANT ALL ON audit.ledger TO app`)
+	o.MustShell(`sed -i '/^table.include.list=/d' outbox-relay.conf; ln -s outbox-relay.conf ` + sharedConfig)
+	o.SetUp()
+	o.relay = o.Relay().Streaming(t)
+	write := func(event string) { o.Exec(fmt.Sprintf(logged, o.AggregateType("public"), event) + "; RESET ROLE") }
+	setUpAndRestart := func(event string) {
+		write(event)
+		o.next()
+		write(event)
+		o.relay.Stop(t)
+		write(event)
+		o.next()
+	}
+
+	o.set("APP_ROLE", "app")
+	setUpAndRestart(message)
+	o.follow(keepingRows)
+	write(row)
+	write(message)
+	o.visit(draining)
+	setUpAndRestart(row)
+	write(row)
+	o.Await(`SELECT NOT fresh FROM outbox_relay WHERE name = 'outbox_relay'`)
+	o.requireOutput("delivery survives a failover")
+
+	o.AwaitDelivery()
+	if _, ids := o.Consumer.Count(); ids != 9 {
+		t.Errorf("%d events have arrived, want 9", ids)
+	}
+	for _, record := range o.Consumer.Records() {
+		if record.Hash != judge.Hash([]byte(payload)) {
+			t.Errorf("the value of event %s is not %s", record.ID, payload)
+		}
+	}
 }
 
 // A migrated connector has snapshot.mode=initial, which would resend the table for a new slot.
