@@ -109,8 +109,8 @@ func TestPrintedFileSaysHowToKeepABareName(t *testing.T) {
 func TestPrintedFileKeepsTheUsualNamesOfSecretFiles(t *testing.T) {
 	t.Parallel()
 	for name, kept := range map[string]bool{
-		"db-password": true, "pgpass": true, "DATABASE_PASSWORD": true, "relay_secret": true,
-		"SuperSecret": false, "s3cr3t-pw": false, "correct-horse-battery-staple": false,
+		"db-password": true, "pgpass": true, "DATABASE_PASSWORD": true, "relay_secret": true, "key-passphrase": true,
+		"SuperSecret": false, "s3cr3t-pw": false, "correct-horse-battery-staple": false, "mysecretpassword": false, "monkey": false,
 	} {
 		out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name)
 		if !kept {

@@ -30,10 +30,10 @@ var (
 		`^[\pL\d_. -]*\.[a-z][a-z\d]*$`,                  // it has an extension
 	}, "|"))
 	// secretFileName matches the usual names of such files, as in db-password, pgpass or KAFKA_SECRET.
-	secretFileName = regexp.MustCompile(`^([a-z_-]*(` + secretWords + `)|[A-Z_-]*(` + strings.ToUpper(secretWords) + `))$`)
+	secretFileName = regexp.MustCompile(lowerCaseName + "|" + strings.ToUpper(lowerCaseName))
 )
 
-const secretWords = `password|passwd|pass|pwd?|secret|token|key|credentials?|url`
+const lowerCaseName = `^([a-z]+[_-])*(pg|db)?(pass(word|wd|phrase)?|pwd?|secret|token|key|credentials?|creds|url|dsn)$`
 
 // IsContent reports that a value which should be a path looks like a key, a token or a configuration instead.
 // It is false for the path of any existing file, so that no working configuration depends on the guess.
