@@ -97,11 +97,11 @@ func (s *Setup) SQL() ([]string, error) {
 }
 
 // limitIndexWaits sets the session's lock_timeout, unless the backend is visibly a pooler's. A pooler passes its client's name on
-// with SET. The JDBC driver can set its own name in that way too, but it sends a time zone when it connects, which a pooler does not.
-// SQL cannot recognize a pooler that has passed no name on, so the script's comment covers that case.
+// with SET. The JDBC driver can set its own name in that way too, but it sends a time zone when it connects, which PgBouncer does
+// only if it is configured with one. SQL cannot recognize every pooler, so the script's comment points to the exceptions.
 func limitIndexWaits() string {
-	return "-- A concurrent build waits for older transactions. Limit that wait, unless PgBouncer would pass the setting on to\n" +
-		"-- other clients. Delete this statement if you use another pooler, or PgBouncer without an application_name.\n" + do(`BEGIN
+	return "-- A concurrent build waits for older transactions. Limit that wait, unless a pooler would pass the setting on to other clients.\n" +
+		"-- Not every pooler is recognized, so if you use one, read docs/postgresql.md#pgbouncer-and-other-poolers.\n" + do(`BEGIN
     IF (SELECT source <> 'session' FROM pg_catalog.pg_settings WHERE name = 'application_name')
         OR (SELECT source = 'client' FROM pg_catalog.pg_settings WHERE name = 'TimeZone') THEN
         SET lock_timeout = '`+ConcurrentLockTimeout+`';
