@@ -54,7 +54,7 @@ func Tool(t testing.TB, name string) string {
 // InSuites is Tool for the tests of the suites, which run an operator's commands. It leaves the product's own tests alone.
 func InSuites(t testing.TB, tools ...string) {
 	t.Helper()
-	if test.IsSuite(packageDir(t)) {
+	if dir, known := packageDir(); known && test.IsSuite(dir) {
 		for _, name := range tools {
 			Tool(t, name)
 		}

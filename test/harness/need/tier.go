@@ -22,17 +22,21 @@ func skipIfLong(t testing.TB) {
 	if !isTest || os.Getenv(envLong) != "" || flag.Lookup("test.run").Value.String() != "" {
 		return
 	}
-	if name, _, _ := strings.Cut(t.Name(), "/"); test.IsLong(packageDir(t), name) {
+	dir, known := packageDir()
+	if !known {
+		t.Fatal("cannot find the tier of this test, because its program does not name its package; give go test a directory, or use -run")
+	}
+	if name, _, _ := strings.Cut(t.Name(), "/"); test.IsLong(dir, name) {
 		t.Skipf("long test: set %s=1, or select it with -run", envLong)
 	}
 }
 
-// packageDir returns the directory of the package under test, such as ./router.
-func packageDir(t testing.TB) string {
-	t.Helper()
+// packageDir returns the directory of the package under test, such as ./router. It is unknown if go test was given files.
+func packageDir() (dir string, known bool) {
 	program, ok := debug.ReadBuildInfo()
 	if !ok {
-		t.Fatal("cannot find the package of this test, because its program has no build information")
+		return "", false
 	}
-	return "." + strings.TrimSuffix(strings.TrimPrefix(program.Path, module), ".test")
+	dir, known = strings.CutPrefix(program.Path, module)
+	return "." + strings.TrimSuffix(dir, ".test"), known
 }
