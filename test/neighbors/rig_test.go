@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
@@ -38,7 +37,6 @@ type service struct {
 
 func newService(t *testing.T, db *pgtest.DB, brokers string, options ...string) *service {
 	t.Helper()
-	need.Tool(t, "psql")
 	s := &service{t: t, db: db, dir: t.TempDir()}
 	s.writeConfig(strings.Join(append([]string{
 		"database.url=" + strings.Replace(db.DSN, "postgres@", "$db@", 1), "slot.name=$db",

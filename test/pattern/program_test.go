@@ -10,7 +10,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -28,7 +27,6 @@ var (
 // TestExampleProgram executes the README of examples/orders.
 func TestExampleProgram(t *testing.T) {
 	t.Parallel()
-	need.Tool(t, "psql")
 	server := pgtest.New(t, pgserver.Config{}) // the README's roles and slot have fixed names
 	deployment.DB(server).Exec(t, `CREATE ROLE shop LOGIN`)
 	deployment.DB(server).Exec(t, `CREATE DATABASE shop OWNER shop`)

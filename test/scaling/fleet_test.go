@@ -7,7 +7,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
-	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -52,7 +51,6 @@ type fleet struct {
 
 func newFleet(t *testing.T, p profile) *fleet {
 	t.Helper()
-	need.Tool(t, "psql")
 	cluster := kafkatest.Shared(t)
 	f := &fleet{profile: p, t: t, prefix: kafkatest.UniquePrefix(t), brokers: cluster.Bootstrap(), writers: map[string]*writer{}}
 	kafkatest.Topic(t, cluster, f.topic(), 3)

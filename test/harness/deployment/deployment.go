@@ -22,7 +22,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkaserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
-	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
@@ -125,7 +124,6 @@ func New(t *testing.T, config Config) *Deployment {
 // newDeployment starts the servers and creates the topics.
 func newDeployment(t *testing.T, config Config) *Deployment {
 	t.Helper()
-	need.Tool(t, "psql")
 	if config.Schemas == nil {
 		config.Schemas = []string{"public"}
 	}
