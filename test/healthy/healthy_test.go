@@ -112,10 +112,7 @@ func deletingWriter(t *testing.T) *rig {
 }
 
 func onlyMessages(t *testing.T) *rig {
-	options := []string{"value.converter=json", "value.converter.schemas.enable=false", "expand.json.failure=embed"}
-	r := &rig{Deployment: deployment.New(t, wellConfigured(deployment.Config{IgnoreValues: true, Options: options})), t: t}
-	r.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox`)
-	r.selectEvents("message.prefix.include.list=outbox")
+	r := &rig{Deployment: deployment.ForMessages(t, wellConfigured(deployment.Config{})), t: t}
 	if output := r.SetUp(); regexp.MustCompile(`\brows?\b|pruner|warning`).MatchString(output) {
 		t.Errorf("-setup mentions what a writer of messages does not have:\n%s", output)
 	}
@@ -127,10 +124,7 @@ func onlyMessages(t *testing.T) *rig {
 
 func (r *rig) deliverMessage() {
 	r.t.Helper()
-	r.Exec(`WITH logged AS (INSERT INTO audit.ledger VALUES (gen_random_uuid(), $1, gen_random_uuid(), '{"version": 1}') RETURNING *)
-		SELECT pg_logical_emit_message(true, 'outbox',
-			jsonb_build_object('id', event, 'aggregatetype', kind, 'aggregateid', key, 'type', 'Changed', 'payload', body)::text)
-		FROM logged`, r.AggregateType("public"))
+	r.Exec(r.NextEventSQL(deployment.AsMessage))
 	r.AwaitDelivery()
 }
 

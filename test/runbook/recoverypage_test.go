@@ -36,26 +36,17 @@ func testStartKeepingRows(t *testing.T, s *section) {
 	o.RequireDelivered()
 }
 
-// The application writes an event between all steps, and each must arrive in the format of the messages.
+// The application writes an event between all steps, and each must arrive in order, and in the format of the messages.
 func testFromMessagesToRows(t *testing.T, s *section) {
-	const (
-		payload = `{"version":1}`
-		logged  = `SET ROLE app; WITH logged AS (
-			INSERT INTO audit.ledger VALUES (gen_random_uuid(), '%s', gen_random_uuid(), '` + payload + `') RETURNING *) %s FROM logged`
-		message = `SELECT pg_logical_emit_message(true, 'outbox',
-			jsonb_build_object('id', event, 'aggregatetype', kind, 'aggregateid', key, 'type', 'Changed', 'payload', body)::text)`
-		row = `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload) SELECT event, kind, key, 'Changed', body`
-	)
-	options := append(deletingConfig(t).Options,
-		"message.prefix.include.list=outbox", "value.converter=json", "value.converter.schemas.enable=false", "expand.json.failure=embed")
-	o := &operator{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: options}), t: t, pending: s.blocks}
-	o.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox;
-		CREATE ROLE app; GRANT USAGE ON SCHEMA audit TO app; GRANT ALL ON audit.ledger TO app`)
-	o.MustShell(`sed -i '/^table.include.list=/d' outbox-relay.conf; ln -s outbox-relay.conf ` + sharedConfig)
+	const message, row = deployment.AsMessage, deployment.AsRow
+	config := deployment.Config{FakeKafka: true, Options: deletingConfig(t).Options}
+	o := &operator{Deployment: deployment.ForMessages(t, config), t: t, pending: s.blocks}
+	o.Exec(`CREATE ROLE app; GRANT USAGE ON SCHEMA audit TO app; GRANT ALL ON audit.ledger TO app`)
+	o.MustShell(`ln -s outbox-relay.conf ` + sharedConfig)
 	o.SetUp()
 	o.relay = o.Relay().Streaming(t)
-	write := func(event string) { o.Exec(fmt.Sprintf(logged, o.AggregateType("public"), event) + "; RESET ROLE") }
-	setUpAndRestart := func(event string) {
+	write := func(event deployment.EventForm) { o.Exec("SET ROLE app; " + o.NextEventSQL(event) + "; RESET ROLE") }
+	setUpAndRestart := func(event deployment.EventForm) {
 		write(event)
 		o.next()
 		write(event)
@@ -76,14 +67,14 @@ func testFromMessagesToRows(t *testing.T, s *section) {
 	o.requireOutput("delivery survives a failover")
 
 	o.AwaitDelivery()
-	if _, ids := o.Consumer.Count(); ids != 9 {
-		t.Errorf("%d events have arrived, want 9", ids)
+	committed := o.Committed()
+	if len(committed) != 9 {
+		t.Errorf("%d events were committed, want 9", len(committed))
 	}
-	for _, record := range o.Consumer.Records() {
-		if record.Hash != judge.Hash([]byte(payload)) {
-			t.Errorf("the value of event %s is not %s", record.ID, payload)
-		}
+	for i, event := range committed {
+		committed[i].Hash = judge.Hash(fmt.Appendf(nil, `{"version":%d}`, event.Seq))
 	}
+	o.must(judge.Judge(committed, o.Consumer.Records()).AtLeastOnce())
 }
 
 // A migrated connector has snapshot.mode=initial, which would resend the table for a new slot.
