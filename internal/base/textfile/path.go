@@ -31,9 +31,13 @@ var (
 	}, "|"))
 	// secretFileName matches the usual names of such files, as in db-password, pgpass or KAFKA_SECRET.
 	secretFileName = regexp.MustCompile(lowerCaseName + "|" + strings.ToUpper(lowerCaseName))
+	// portableName has the characters that POSIX recommends for a file's name, and that Kubernetes allows in a Secret's key.
+	portableName = regexp.MustCompile(`^[\w.-]+$`)
+	// hexText matches a generated secret in hexadecimal, including a UUID.
+	hexText = regexp.MustCompile(`^[\da-fA-F-]{24,}$`)
 )
 
-const lowerCaseName = `^([a-z]+[_-])*(pg|db)?(pass(word|wd|phrase)?|pwd?|secret|token|key|credentials?|creds|url|dsn)$`
+const lowerCaseName = `^([a-z]+[0-9]*[_-])*(pg|db)?(pass(word|wd|phrase)?|pwd?|secret|token|key|credentials?|creds|url|dsn)$`
 
 // IsContent reports that a value which should be a path looks like a key, a token or a configuration instead.
 // It is false for the path of any existing file, so that no working configuration depends on the guess.
@@ -47,10 +51,14 @@ func MayBePassword(value string) bool {
 	return IsContent(value) || (value != "" && !usualPath.MatchString(value) && !exists(value))
 }
 
-// LooksLikePassword is MayBePassword, except for the usual names of a secret's file. A printed configuration must keep those,
-// because it is often written before the file exists, or outside the systemd unit that provides the file.
-func LooksLikePassword(value string) bool {
-	return MayBePassword(value) && !secretFileName.MatchString(value)
+// IsUsualSecretName reports that a value is a common name for a secret's file, and so is unlikely to be the secret.
+func IsUsualSecretName(value string) bool {
+	return secretFileName.MatchString(value)
+}
+
+// MayBeFileName reports that a value could name a file in the working directory. So could many simple passwords.
+func MayBeFileName(value string) bool {
+	return portableName.MatchString(value) && !hexText.MatchString(value) && !IsContent(value)
 }
 
 // CheckPaths returns ErrNotPath if a value IsContent. It precedes a call that opens files without Read.

@@ -6,6 +6,12 @@ import "github.com/outbox-relay/outbox-relay/internal/base/textfile"
 // It is not rejected, because a program may never read the file, as with a key when TLS is off.
 func Path() Attr { return pathUnless(textfile.IsContent) }
 
+// secretPath is Path for a file whose content can be any text. The file may not exist yet, or only in a systemd unit,
+// so the usual names of such files are still shown.
+func secretPath() Attr {
+	return pathUnless(func(text string) bool { return textfile.MayBePassword(text) && !textfile.IsUsualSecretName(text) })
+}
+
 func pathUnless(isContent func(string) bool) Attr {
 	return func(o *Option) {
 		o.isPath = true

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
 // FileRequest says what PrintFile writes besides the options that are set.
@@ -112,11 +114,20 @@ func (w *fileWriter) write(line string) {
 	w.lines.WriteString(line + "\n")
 }
 
+func (w *fileWriter) writeValue(name string, o *Option, value string) {
+	w.marked = w.marked || !slices.Contains(w.set.sharing.Peer, name)
+	w.write(o.fileLine(name, value))
+}
+
 // assign writes a value of the option o. The name may have the other program's prefix.
 func (w *fileWriter) assign(name string, o *Option, value string) {
 	if o.show(value) == value {
-		w.marked = w.marked || !slices.Contains(w.set.sharing.Peer, name)
-		w.write(o.fileLine(name, value))
+		w.writeValue(name, o, value)
+		return
+	}
+	if o.isPath && textfile.MayBeFileName(value) { // Without the line, a working configuration would lose its secret.
+		w.write("# The next line names no existing file, but a path is expected. If it is the secret itself, move that into a file.")
+		w.writeValue(name, o, value)
 		return
 	}
 	if o.isPath {

@@ -97,7 +97,7 @@ func SplitList(s string) []string {
 func (g *Group) Secret(dst *func() (string, error), name, what string) {
 	file := name + ".file"
 	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{Sensitive(), Verbatim()})
-	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, []Attr{pathUnless(textfile.LooksLikePassword)})
+	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, []Attr{secretPath()})
 	g.set.Rule(func() error {
 		text, path := g.set.option(name).text, g.set.option(file).text
 		*dst = nil
