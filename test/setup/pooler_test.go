@@ -56,6 +56,8 @@ func TestOtherClientsOfThePrintedScript(t *testing.T) {
 		"named":             {env: []string{"PGAPPNAME=migrations"}, lockTimeout: "1min"},
 		"unnamed":           {env: []string{"PGAPPNAME="}, lockTimeout: "1min"},
 		"like JDBC":         {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, lockTimeout: "1min"},
+		"renamed":           {env: []string{"PGAPPNAME=psql"}, firstSQL: setName, lockTimeout: "1min"},
+		"renamed, pooled":   {env: []string{"PGAPPNAME=psql"}, firstSQL: setName, pooled: true, lockTimeout: "0"},
 		"named, pooled":     {env: []string{"PGAPPNAME=migrations"}, pooled: true, lockTimeout: "0"},
 		"like JDBC, pooled": {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, pooled: true, lockTimeout: "0"},
 	} {

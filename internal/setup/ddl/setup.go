@@ -96,13 +96,14 @@ func (s *Setup) SQL() ([]string, error) {
 	return statements, nil
 }
 
-// limitIndexWaits sets the session's lock_timeout, unless the backend is visibly a pooler's. A pooler passes its client's name on
-// with SET. The JDBC driver can set its own name in that way too, but it sends a time zone when it connects, which PgBouncer does
-// only if it is configured with one. SQL cannot recognize every pooler, so the script's comment points to the exceptions.
+// limitIndexWaits sets the session's lock_timeout, unless the backend is visibly PgBouncer's, which normally connects without a
+// name and then passes its client's name on with SET. The JDBC driver can name itself in that way too, but it sends a time zone
+// when it connects, which PgBouncer does only if it is configured with one. SQL cannot recognize every pooler, so the script's
+// comment points to the exceptions.
 func limitIndexWaits() string {
 	return "-- A concurrent build waits for older transactions. Limit that wait, unless a pooler would pass the setting on to other clients.\n" +
 		"-- Not every pooler is recognized, so if you use one, read docs/postgresql.md#pgbouncer-and-other-poolers.\n" + do(`BEGIN
-    IF (SELECT source <> 'session' FROM pg_catalog.pg_settings WHERE name = 'application_name')
+    IF (SELECT source <> 'session' OR reset_val <> '' FROM pg_catalog.pg_settings WHERE name = 'application_name')
         OR (SELECT source = 'client' FROM pg_catalog.pg_settings WHERE name = 'TimeZone') THEN
         SET lock_timeout = '`+ConcurrentLockTimeout+`';
     END IF;
