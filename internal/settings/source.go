@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
+	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
@@ -31,12 +32,12 @@ func (s *Settings) declarePolling(g *options.Group) {
 
 func (s *Settings) declareSlot(g *options.Group) {
 	r := &s.Relay.Replication
-	g.String(&r.Slot, "slot.name", "outbox_relay", "replication `slot`")
+	g.String(&r.Slot, "slot.name", sharedfile.DefaultSlot, "replication `slot`")
 	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
 	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
 	g.Bool(&s.Relay.DropSlotOnStop, "slot.drop.on.stop", false, "for tests: drop the slot after a graceful shutdown and recreate it at startup; events in between are lost")
 	// Earlier releases created publications with quotes or a comment in the name, and their slots depend on them.
-	g.String(&r.Publication, "publication.name", "outbox_relay", "`publication` that publishes inserts into the outbox table", options.VerbatimName())
+	g.String(&r.Publication, "publication.name", sharedfile.DefaultPublication, "`publication` that publishes inserts into the outbox table", options.VerbatimName())
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",
 		word[start.Autocreate], options.OneOf("filtered", "all_tables", "no_tables", "disabled"))
@@ -61,7 +62,7 @@ func (s *Settings) declareTables(g *options.Group) {
 	list := func(dst *replication.List, name, def, help string) {
 		options.Parsed(g, dst, name, def, help, replication.ParseList)
 	}
-	list(&t.IncludeTables, "table.include.list", "public.outbox", "outbox `tables`, as comma-separated regular expressions that match the full schema.table name")
+	list(&t.IncludeTables, "table.include.list", sharedfile.DefaultTable, "outbox `tables`, as comma-separated regular expressions that match the full schema.table name")
 	list(&t.ExcludeTables, "table.exclude.list", "", "treat all but these `tables` as outbox tables; alternative to table.include.list")
 	list(&t.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables")
 	list(&t.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list")

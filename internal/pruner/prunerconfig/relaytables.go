@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -14,7 +15,7 @@ func (s *Settings) relaySelection() *prune.RelaySelection {
 	var relay prune.RelaySelection
 	lists := &relay.Filter
 	err := s.set.ParseShared(func(g *options.Group) {
-		g.String(&relay.Slot, "slot.name", "outbox_relay", "the relay's `slot`")
+		g.String(&relay.Slot, "slot.name", sharedfile.DefaultSlot, "the relay's `slot`")
 		for name, list := range map[string]*replication.List{
 			"table.include.list": &lists.IncludeTables, "table.exclude.list": &lists.ExcludeTables,
 			"schema.include.list": &lists.IncludeSchemas, "schema.exclude.list": &lists.ExcludeSchemas,
@@ -24,7 +25,7 @@ func (s *Settings) relaySelection() *prune.RelaySelection {
 	})
 	relay.IsDefault = lists.IncludeTables.Empty() && lists.ExcludeTables.Empty() && lists.IncludeSchemas.Empty() && lists.ExcludeSchemas.Empty()
 	if relay.IsDefault && err == nil {
-		lists.IncludeTables, err = replication.ParseList(`public\.outbox`)
+		lists.IncludeTables, err = replication.ParseList(sharedfile.DefaultTable)
 	}
 	_, hasBrokers := s.set.PeerValue("bootstrap.servers")
 	isShared := !relay.IsDefault || hasBrokers || s.set.FromSharedFile("database.url")

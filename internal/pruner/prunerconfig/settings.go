@@ -92,8 +92,8 @@ func Declare(version string) (*options.Set, *Settings) {
 
 func (s *Settings) declareProof(g *options.Group) {
 	p := &s.Prune
-	g.List(&s.slots, "slot.name", []string{"outbox_relay"}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
-	g.List(&s.publications, "publication.name", []string{"outbox_relay"}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
+	g.List(&s.slots, "slot.name", []string{sharedfile.DefaultSlot}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
+	g.List(&s.publications, "publication.name", []string{sharedfile.DefaultPublication}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
 	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
 		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/sharding.md"))
 	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),

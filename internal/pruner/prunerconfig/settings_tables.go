@@ -19,7 +19,7 @@ const ageAuto prune.AgeSource = "auto"
 
 func (s *Settings) declareOutbox(g *options.Group) {
 	p := &s.Prune
-	options.Parsed(g, &s.outboxes, "table.include.list", "public.outbox",
+	options.Parsed(g, &s.outboxes, "table.include.list", sharedfile.DefaultTable,
 		"comma-separated outbox `tables`, as schema.table or as the relay's regular expressions; the default applies only without inbox.table",
 		parseTableList, options.IdentifierUnlessShared())
 	limits := &p.Matching.Limits
