@@ -95,6 +95,9 @@ func (a Access) Check(need Need) error {
 	return errors.Join(errs...)
 }
 
+// CanRead reports that the table exists, and that the role can read all of its rows.
+func (a Access) CanRead() bool { return a.Exists && a.Check(ToRead) == nil }
+
 // DisableRowSecuritySQL is the repair for Access.RowSecurity. Unlike BYPASSRLS, it needs only the
 // table's owner, and gives the role nothing in other tables.
 func DisableRowSecuritySQL(table replication.Name) string {

@@ -93,7 +93,7 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 	inspection := pgsession.Tx{ReadOnly: true, LockTimeout: time.Second, Settings: pgsession.Settings{"jit": "off"}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
 		access, err := ReadAccess(ctx, conn, store.Table, "")
-		if err == nil && access.Exists && access.Check(ToRead) == nil {
+		if err == nil && access.CanRead() {
 			rows, err = store.LoadSummary(ctx, conn)
 		}
 		if err != nil {

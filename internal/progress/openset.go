@@ -20,7 +20,7 @@ const openSetSQL = `outbox, outbox::regclass::text, coalesce(state ->> 'dead', '
 
 // OpenSets returns the tables that may have open dead letters. The progress table need not exist.
 func (s Store) OpenSets(ctx context.Context, conn *pgx.Conn) ([]OpenSet, error) {
-	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.Exists || access.Check(ToRead) != nil {
+	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.CanRead() {
 		return nil, err
 	}
 	rows, err := conn.Query(ctx, `SELECT `+openSetSQL+` FROM `+s.rowsSQL()+` p WHERE state -> 'dead' IS NOT NULL AND NOT `+droppedSQL)

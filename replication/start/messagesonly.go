@@ -73,7 +73,7 @@ func (c *Config) progressRows(ctx context.Context, conn *pgx.Conn) ([]progress.L
 		return nil, nil
 	}
 	access, err := progress.ReadAccess(ctx, conn, c.Progress, "")
-	if err != nil || !access.Exists || access.Check(progress.ToRead) != nil {
+	if err != nil || !access.CanRead() {
 		return nil, err
 	}
 	return progress.Store{Table: c.Progress, Relay: c.Slot, Position: c.Selection.Position}.List(ctx, conn)

@@ -18,7 +18,7 @@ import (
 func (n *notes) changedPosition(ctx context.Context, conn *pgx.Conn) error {
 	store := progress.StoreOf(n.Polling)
 	access, err := progress.ReadAccess(ctx, conn, store.Table, "")
-	if err != nil || !access.Exists || access.Check(progress.ToRead) != nil {
+	if err != nil || !access.CanRead() {
 		return err
 	}
 	rows, err := store.LoadSummary(ctx, conn)
