@@ -7,8 +7,8 @@ GOLANGCI_LINT_VERSION := v2.15.0
 VERSION  := $(shell bash deploy/packaging/version.sh)
 PROGRAMS := $(notdir $(wildcard cmd/outbox-*))
 
-# Longest time for one package's tests; the end-to-end suite takes minutes.
-TEST_TIMEOUT ?= 25m
+# Longest time for one package's tests. With the race detector and beside another suite, test/recovery can take half of it.
+TEST_TIMEOUT ?= 45m
 
 # Flags for the program that a target runs, or more flags for go test: make test ARGS=-short
 ARGS ?=
