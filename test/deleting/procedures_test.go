@@ -105,7 +105,8 @@ func TestProcedureWhilePollingWithoutAPublication(t *testing.T) {
 		r.stream()
 		r.checkpointRows()
 		r.Exec(`DROP PUBLICATION outbox_relay; ` + r.InsertSQL())
-		message := r.awaitError("To create the publication")
+		// Until the stream has ended, the slot's monitor can report the missing publication too, with another link.
+		message := r.awaitError("docs/runbook.md#repairing-the-publication")
 		r.writeEvent()
 		printed.Golden(t, "polling-without-publication", message)
 		r.resolve(printed.Read(t, message).Steps)
