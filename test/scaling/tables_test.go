@@ -1,6 +1,7 @@
 package scaling_test
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -28,17 +29,45 @@ func beforeSplit(f *fleet) (first, second *relay) {
 	return first, first.another(secondName, first.db, "")
 }
 
-// handOver follows steps 2 to 5. The application writes between all of them.
+// handOver follows steps 2 to 5, in a way that causes no duplicates.
 func handOver(from, to *relay) {
-	f, term := from.fleet, terminal{from, to}
+	f := from.fleet
 	f.t.Helper()
 	var drained string
-	if f.deletes {
+	switch {
+	case f.deletes:
 		f.stopWriting("billing")
 		drained = from.drain()
+	case f.recovers():
+		stopBetweenTransactions(from, to)
 	}
 	from.stop()
 	to.stop()
+	moveTable(from, to, drained)
+}
+
+// stopBetweenTransactions stops two relays while no transaction is open, and lets the application continue.
+// TestTransactionThatSpansAMoveDuplicatesOnlyLaterEvents has the other case.
+func stopBetweenTransactions(from, to *relay) {
+	f := from.fleet
+	f.t.Helper()
+	tenants := slices.Collect(maps.Keys(f.writers))
+	for _, tenant := range tenants {
+		f.stopWriting(tenant)
+	}
+	for _, r := range []*relay{from, to} {
+		if r.process != nil {
+			r.drain()
+		}
+		r.stop()
+	}
+	f.startWriting(from.db, tenants...)
+}
+
+// moveTable follows steps 4 and 5. The application writes before, between and after them.
+func moveTable(from, to *relay, drained string) {
+	f, term := from.fleet, terminal{from, to}
+	f.t.Helper()
 	f.awaitWrites()
 	term.follow(handOverTable, "old=outbox_relay", "old="+from.name(), "publication=outbox_relay", "publication="+from.options[publicationName],
 		"new=second", "new="+to.name(), "drained=''", "drained="+drained)
