@@ -348,7 +348,10 @@ func wantUnpublished(t *testing.T, cfg start.Config) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
-	start.Watch(ctx, cfg, time.Second, func(s start.Sample) {
+	start.Watch(ctx, cfg, time.Minute, func(s start.Sample) { // the interval is also the timeout of a sample
+		if s.Err != nil {
+			t.Fatal(s.Err)
+		}
 		wantProblem(t, s.Tables, replication.Configuration, "publication_shape", "ADD TABLE")
 		cancel()
 	})
