@@ -98,6 +98,9 @@ func (a Access) Check(need Need) error {
 // CanRead reports that the table exists, and that the role can read all of its rows.
 func (a Access) CanRead() bool { return a.Exists && a.Check(ToRead) == nil }
 
+// canReadState is CanRead for a query that needs the columns of MigrationSQL, such as state.
+func (a Access) canReadState() bool { return a.Migrated && a.CanRead() }
+
 // DisableRowSecuritySQL is the repair for Access.RowSecurity. Unlike BYPASSRLS, it needs only the
 // table's owner, and gives the role nothing in other tables.
 func DisableRowSecuritySQL(table replication.Name) string {

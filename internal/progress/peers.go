@@ -51,7 +51,7 @@ const peersSQL = `SELECT relay, array_agg(DISTINCT name), bool_or(version > 0),
 // ReadPeers finds the relays of some outboxes. A progress table that is unreadable or not migrated shows none.
 func (s Store) ReadPeers(ctx context.Context, conn *pgx.Conn, outboxes []uint32) (Peers, error) {
 	access, err := ReadAccess(ctx, conn, s.Table, "")
-	if err != nil || !access.Migrated || access.Check(ToRead) != nil {
+	if err != nil || !access.canReadState() {
 		return Peers{}, err
 	}
 	rows, err := conn.Query(ctx, s.fill(peersSQL), s.Relay, outboxes, dbstate.Mark("%s"))

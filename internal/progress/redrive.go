@@ -28,7 +28,7 @@ type RedriveState struct {
 // RedriveStates returns the state of each table, by its OID. The progress table need not exist.
 func (s Store) RedriveStates(ctx context.Context, conn *pgx.Conn) (map[uint32]*RedriveState, error) {
 	states := map[uint32]*RedriveState{}
-	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.Migrated || access.Check(ToRead) != nil {
+	if access, err := ReadAccess(ctx, conn, s.Table, ""); err != nil || !access.canReadState() {
 		return states, err
 	}
 	rows, err := conn.Query(ctx, `SELECT `+openSetSQL+`, (`+deadSQL+` * coalesce(skipped, '{}'))::text, coalesce(state ->> 'redriven', ''), `+currentSQL+`, done,

@@ -102,7 +102,7 @@ const runningWithin = 30 * time.Second
 // LoadSlotRecord reads the record. To compare it with a slot, read the slot first.
 func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord, err error) {
 	access, err := ReadAccess(ctx, conn, s.Table, "")
-	if err != nil || !access.Migrated || access.Check(ToRead) != nil {
+	if err != nil || !access.canReadState() {
 		return SlotRecord{}, err
 	}
 	var owner string
