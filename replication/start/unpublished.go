@@ -50,7 +50,7 @@ func slotWithoutPublication(cause error, create string) *repair.Procedure {
 		Steps: []repair.Step{
 			repair.Do(repair.StopWALWriters),
 			repair.Run("To create the publication", create),
-			repair.Do("Start the relay, and let it catch up. If it exits, follow its new message"),
+			repair.Do("Start the relay if it is not running, and let it catch up. If it exits, follow its new message"),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),
 		},
 		Link: repair.UndecodableSlotGuide,
