@@ -126,7 +126,8 @@ func (w *fileWriter) assign(name string, o *Option, value string) {
 		return
 	}
 	if o.isPath && textfile.MayBeFileName(value) { // Without the line, a working configuration would lose its secret.
-		w.write("# The next line names no existing file, but a path is expected. If it is the secret itself, move that into a file.")
+		w.write("# The next option names no existing file, but a path is expected. Keep it if the file will exist at startup.")
+		w.write("# If the value is the secret itself, move it into a file.")
 		w.writeValue(name, o, value)
 		return
 	}
