@@ -39,18 +39,19 @@ func TestTransactionThatSpansAMoveDuplicatesOnlyLaterEvents(t *testing.T) {
 // Only the moving table's writers pause, as step 2 advises for a move without duplicates.
 func TestDrainedTableMovesWithoutDuplicates(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, exactlyOnce)
-	first, second := beforeSplit(f)
-	drainAndMove := func(from, to *relay, running ...*relay) {
-		f.stopWriting("billing")
-		drained := from.drain()
-		from.stop()
-		to.stop()
-		moveTable(from, to, drained)
-		resume(f, running...)
-		f.startWriting(first.db, "billing")
+	for _, p := range []profile{streaming, exactlyOnce} {
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, p)
+			first, second := beforeSplit(f)
+			drainAndMove := func(from, to *relay, running ...*relay) {
+				moveTable(from, to, drainAndStop(from, to))
+				resume(f, running...)
+				f.startWriting(first.db, "billing")
+			}
+			drainAndMove(first, second, first, second)
+			drainAndMove(second, first, first)
+			must(t, f.judge().ExactlyOnce())
+		})
 	}
-	drainAndMove(first, second, first, second)
-	drainAndMove(second, first, first)
-	must(t, f.judge().ExactlyOnce())
 }

@@ -36,14 +36,24 @@ func handOver(from, to *relay) {
 	var drained string
 	switch {
 	case f.deletes:
-		f.stopWriting("billing")
-		drained = from.drain()
+		drained = drainAndStop(from, to)
 	case f.recovers():
 		stopBetweenTransactions(from, to)
+	default:
+		from.stop()
+		to.stop()
 	}
+	moveTable(from, to, drained)
+}
+
+// drainAndStop follows steps 2 and 3 with a pause of the moving table's writers. It returns the position that step 4 checks.
+func drainAndStop(from, to *relay) (drained string) {
+	from.fleet.t.Helper()
+	from.fleet.stopWriting("billing")
+	drained = from.drain()
 	from.stop()
 	to.stop()
-	moveTable(from, to, drained)
+	return drained
 }
 
 // stopBetweenTransactions stops two relays while no transaction is open, and lets the application continue.
