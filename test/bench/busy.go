@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,8 @@ const busyRate = 100 * sparseRate
 var busyDatabaseGoals = []goal{
 	relative(nameRecover, nameBaselineRecover, programLoad, 0.6),
 	relative(nameRecover, nameDebezium, programLoad, 1),
+	relative(nameLinger, nameDebezium, programLoad, 0.5),
+	lingerLatencyGoal,
 	relative(nameRecover, nameBaselineRecover, backendLoad, 0.75),
 	atMost(nameRecover, progressVersions, 2),
 	exceeds(nameRecover, nameBaselineRecover, median, 1.5),
@@ -27,11 +30,12 @@ func measureBusyDatabase(ctx context.Context, l *lab, reps repetitions) (*board,
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: append(l.recommended(), l.debeziums(latencyConnector, latencyWorker)...), repetitions: reps, timeout: longRunTimeout}
+	contenders := slices.Concat(l.recommended(), []contender{l.lingering()}, l.debeziums(latencyConnector, latencyWorker))
+	plan := trial{contenders: contenders, repetitions: reps, timeout: jvmTimeout}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, sparseRate, func(live *liveRun) (result, error) {
 			r := &busyRun{liveRun: live, window: l.window}
-			return r.measure(ctx, r.prepare, r.begin, r.observeUnderLoad)
+			return r.measure(ctx, r.prepare, r.begin, r.warmWithBursts, r.observeUnderLoad)
 		})
 	})
 }
@@ -61,7 +65,7 @@ func (r *busyRun) observeUnderLoad(ctx context.Context, found result) error {
 	const rate = busyRate - sparseRate
 	writing, stop := context.WithCancel(ctx)
 	var writer errgroup.Group
-	writer.Go(func() error { return atRate(writing, r.dsn, rate, rowsIn(longRunTimeout, rate), r.commitOther) })
+	writer.Go(func() error { return atRate(writing, r.dsn, rate, rowsIn(jvmTimeout, rate), r.commitOther) })
 	err := r.observe(ctx, found)
 	stop()
 	return errors.Join(err, writer.Wait())
@@ -76,10 +80,10 @@ func (r *busyRun) commitOther(ctx context.Context, conn *pgx.Conn, n int) error 
 }
 
 func (r *busyRun) observe(ctx context.Context, found result) error {
-	warmUp := r.window * 3 / 10 // the relay checks more often in its first three seconds
-	if r.contender.reference {
-		warmUp = 3 * jvmWarmUp // with few events, the JVM takes longer to compile the hot code
+	if err := r.warmWithWorkload(ctx, found); err != nil {
+		return err
 	}
+	warmUp := r.window * 3 / 10 // the relay checks more often in its first three seconds
 	if err := r.write(ctx, r.rate, rowsIn(warmUp, r.rate)); err != nil {
 		return err
 	}
@@ -103,7 +107,7 @@ func (r *busyRun) observe(ctx context.Context, found result) error {
 	found[backendLoad] = 1000 * after.backends.since(before.backends).Seconds() / elapsed
 	found[walsenderLoad] = 1000 * after.walsenders.since(before.walsenders).Seconds() / elapsed
 	found[transactionRate] = float64(after.commits-before.commits) / elapsed
-	found[median], _ = r.delays(from)
+	found[median], found[tail] = r.delays(from)
 	if r.contender.needs == forRecovery {
 		found[progressVersions] = float64(after.versions-before.versions) / elapsed
 	}

@@ -46,7 +46,7 @@ var columns = map[section][]metric{
 	verification:  {verifySpeed, speed, verifyMemory},
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
 	databaseCost:  {serverLoad, statements, walRate, memory},
-	busyDatabase:  {programLoad, backendLoad, walsenderLoad, progressVersions, median, transactionRate},
+	busyDatabase:  {programLoad, backendLoad, walsenderLoad, progressVersions, median, tail, transactionRate},
 	bulkJob:       {highestLatency, spilled},
 	tenants:       {serverLoad, statements, walRate, median, ready, memory, prunerPass},
 	largeOutboxes: {buffers, kafkaBytes, duration, pause, memory},
@@ -54,7 +54,7 @@ var columns = map[section][]metric{
 }
 
 // alsoWithRange are the metrics besides a section's main one for which the README quotes a range.
-var alsoWithRange = map[section]metric{sustainedRate: memory, busyDatabase: median}
+var alsoWithRange = map[section]metric{sustainedRate: memory, busyDatabase: median, latency: share}
 
 func sectionList() string {
 	var names []string
@@ -206,6 +206,7 @@ func catalog() []comparison {
 		drained(features, normal, "options, 10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, close: true, who: (*lab).features},
 			faster(nameRecover, nameRelay, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95),
+			faster(nameLinger, nameRecover, 0.95),
 			faster(nameRecover, nameBaseline, 1), relative(nameRecover, nameBaseline, memory, 1)),
 		drained(features, long, "four headers per event",
 			shape{rows: 300_000, perTxn: 10, headers: true, close: true, who: (*lab).withHeaders}, faster(nameHeaders, nameRelay, 0.85)),
@@ -222,7 +223,8 @@ func catalog() []comparison {
 
 		live(long, 50, (*lab).liveQuiet, sameLatencyGoal),
 		inReadme(live(short, 500, (*lab).liveEverybody,
-			atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal)),
+			atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal,
+			relative(nameLinger, nameDebezium, share, 0.5), lingerLatencyGoal)),
 		live(long, 2000, (*lab).live),
 		live(extra, 5000, (*lab).liveBusy),
 

@@ -22,6 +22,7 @@ const (
 	nameAvro          = "outbox-relay, Avro"
 	namePolling       = "outbox-relay, polling"
 	nameRecover       = "outbox-relay -slot.recover"
+	nameLinger        = "outbox-relay -slot.recover -linger.ms=100"
 	nameTransactional = "outbox-relay -transactional.id"
 	nameHeaders       = "outbox-relay -table.field.event.headers"
 	nameEmbedded      = "ten embedded relays"
@@ -89,6 +90,10 @@ func (l *lab) recovering() contender {
 	return contender{name: nameRecover, needs: forRecovery, start: startRelay(l.relay, "-slot.recover")}
 }
 
+func (l *lab) lingering() contender {
+	return contender{name: nameLinger, needs: forRecovery, start: startRelay(l.relay, "-slot.recover", "-linger.ms=100")}
+}
+
 func (l *lab) transactional() contender {
 	return contender{name: nameTransactional, transactional: true, start: func(ctx context.Context, j job) (*procs.Proc, error) {
 		return startRelay(l.relay, "-transactional.id", j.transactionalID())(ctx, j)
@@ -153,7 +158,7 @@ func (l *lab) usual() []contender {
 }
 
 func (l *lab) features() []contender {
-	return slices.Concat([]contender{l.streaming()}, l.withBaseline(l.recovering(), "-slot.recover"), []contender{l.transactional(), l.avro()})
+	return slices.Concat([]contender{l.streaming()}, l.withBaseline(l.recovering(), "-slot.recover"), []contender{l.lingering(), l.transactional(), l.avro()})
 }
 
 func (l *lab) withHeaders() []contender {
@@ -224,7 +229,7 @@ func (l *lab) live() []contender { return []contender{l.streaming(), l.polling()
 func (l *lab) liveQuiet() []contender { return append(l.live(), l.recommended()...) }
 
 func (l *lab) liveEverybody() []contender {
-	return slices.Concat(l.relays(), l.recommended(), []contender{l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
+	return slices.Concat(l.relays(), l.recommended(), []contender{l.lingering(), l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
 }
 
 // liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.

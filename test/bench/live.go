@@ -17,12 +17,14 @@ func (l *lab) flow(ctx context.Context, rate int, contenders []contender, reps r
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	plan := trial{contenders: contenders, repetitions: reps}
+	plan := trial{contenders: contenders, repetitions: reps, timeout: jvmTimeout}
 	if slices.ContainsFunc(contenders, func(c contender) bool { return c.transactional }) {
 		plan.warmUps = 1
 	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
-		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) { return r.measure(ctx, r.begin, r.warmUp, r.run, r.crash) })
+		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) {
+			return r.measure(ctx, r.begin, r.warmWithBursts, r.warmWithWorkload, r.run, r.crash)
+		})
 	})
 }
 
@@ -57,7 +59,10 @@ func (l *lab) withTraffic(ctx context.Context, c contender, rate int, do func(*l
 		return nil, err
 	}
 	return l.withJob(ctx, db, shape{}, c, func(j job) (result, error) {
-		capacity := max(rowsIn(l.period+jvmWarmUp+30*time.Second, rate), rowsIn(longRunTimeout, sparseRate))
+		capacity := max(rowsIn(l.period+40*time.Second, rate), rowsIn(longRunTimeout, sparseRate))
+		if c.reference {
+			capacity = rowsIn(jvmTimeout, rate)
+		}
 		t, err := newTraffic(ctx, j.dsn, l.kafka.Addrs(), j.topics[0], capacity)
 		if err != nil {
 			return nil, err
@@ -120,18 +125,8 @@ func (r *liveRun) begin(ctx context.Context, found result) (err error) {
 	return err
 }
 
-// jvmWarmUp is how much traffic Debezium gets to compile its hot code before its latency is measured.
-const jvmWarmUp = 10 * time.Second
-
 // rowsIn is the number of rows that a rate per second gives in a period, and at least 1.
 func rowsIn(period time.Duration, rate int) int { return max(1, int(period.Seconds()*float64(rate))) }
-
-func (r *liveRun) warmUp(ctx context.Context, _ result) error {
-	if !r.contender.reference {
-		return nil
-	}
-	return r.write(ctx, r.rate, rowsIn(jvmWarmUp, r.rate))
-}
 
 // run measures the delay while nothing else happens.
 func (r *liveRun) run(ctx context.Context, found result) error {

@@ -52,7 +52,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.BoolVar(&o.quick, "quick", false, "fewer and smaller workloads, without Debezium; takes a few minutes")
 	fs.BoolVar(&o.full, "full", false, "add the workloads that are not published, and run the other programs on more of them")
 	fs.BoolVar(&o.debezium, "debezium", true, "measure Debezium too")
-	fs.BoolVar(&o.write, "write", false, "replace all results in "+resultsFile+", "+pageFile+" and its chart; with -parts scaling, only that section")
+	fs.BoolVar(&o.write, "write", false, "replace all results in "+resultsFile+", "+pageFile+" and its chart; with -parts, only those sections")
 	fs.BoolVar(&o.render, "render", false, "regenerate "+pageFile+" and its chart from "+resultsFile+", and exit")
 	fs.IntVar(&o.rows, "rows", 0, "maximum `number` of rows in a backlog, and ten times the maximum number of tables")
 	fs.IntVar(&o.rounds, "rounds", 0, "`number` of runs of each program (default 3, or 2 with -quick)")

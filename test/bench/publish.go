@@ -22,13 +22,13 @@ const (
 var generated = map[string]string{pageFile: pageTemplate, chartFile: chartTemplate}
 
 // keptResults returns the published results that this run does not replace. Figures of different runs are not comparable, so
-// normally there are none. But the scaling section is compared only with itself, and can have a run of its own.
+// a section is always replaced as a whole.
 func (o *options) keptResults() ([]*board, error) {
-	if !o.onlyScaling() {
+	if len(o.parts) == 0 {
 		return nil, nil
 	}
 	boards, err := loadResults(o.root)
-	return slices.DeleteFunc(boards, func(b *board) bool { return b.Section == scaling }), err
+	return slices.DeleteFunc(boards, func(b *board) bool { return slices.Contains(o.parts, b.Section) }), err
 }
 
 // publish replaces all published results, and regenerates the page.

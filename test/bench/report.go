@@ -36,8 +36,18 @@ func (r report) text(name string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// Facts describes the run that all figures come from, except those of a SeparateScalingRun.
-func (r report) Facts() facts { return r.Boards[0].Facts }
+// Runs describes the runs of the benchmark that the figures come from.
+func (r report) Runs() (runs []facts) {
+	for _, b := range r.Boards {
+		if !slices.Contains(runs, b.Facts) {
+			runs = append(runs, b.Facts)
+		}
+	}
+	return runs
+}
+
+// RunName returns the letter by which the page refers to a run.
+func (r report) RunName(run facts) string { return string(rune('A' + slices.Index(r.Runs(), run))) }
 
 // Table returns the table of a section, whose first metric has a range and is related to the first program's. Without
 // results it returns "".
@@ -84,7 +94,11 @@ func (r report) Table(s section) (string, error) {
 			lines, title = append(lines, line), ""
 		}
 	}
-	return strings.TrimSuffix(table(head, lines), "\n"), nil
+	text := strings.TrimSuffix(table(head, lines), "\n")
+	if len(r.Runs()) > 1 {
+		text += "\n\nThese figures come from run " + r.RunName(boards[0].Facts) + "."
+	}
+	return text, nil
 }
 
 // cell is the median, and behind it the range if there is one; a dash for what was not measured.

@@ -1,15 +1,5 @@
 package main
 
-// SeparateScalingRun describes the run of the scaling section. It returns nil if that is the run of the other sections.
-func (r report) SeparateScalingRun() *facts {
-	for _, b := range r.Boards {
-		if b.Section == scaling && b.Facts != r.Facts() {
-			return &b.Facts
-		}
-	}
-	return nil
-}
-
 // scalingRatio compares the medians of mostRelays with those of one relay.
 type scalingRatio struct {
 	Workload string

@@ -16,7 +16,7 @@ func mustParse(t *testing.T, args ...string) options {
 	return o
 }
 
-func TestOnlyAScalingRunKeepsOtherResults(t *testing.T) {
+func TestRunOfSomeSectionsKeepsTheOthers(t *testing.T) {
 	t.Parallel()
 	root := emptyRoot(t)
 	write := func(command string, args ...string) (page string) {
@@ -39,7 +39,9 @@ func TestOnlyAScalingRunKeepsOtherResults(t *testing.T) {
 	write("main run")
 	write("earlier scaling run", "-parts=scaling", "-shapes=polling")
 	page := write("later scaling run", "-parts=scaling")
-	for _, want := range []string{"one run of `main run`", "run of `later scaling run`", "| separate servers | 1.10× | 1.20× | 3.50× |"} {
+	for _, want := range []string{
+		"**Run A** was `main run`", "**Run B** was `later scaling run`", "from run B.\n\nFour relays", "| separate servers | 1.10× | 1.20× | 3.50× |",
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
@@ -47,7 +49,7 @@ func TestOnlyAScalingRunKeepsOtherResults(t *testing.T) {
 	if strings.Contains(read(t, root, resultsFile), "earlier scaling run") {
 		t.Error("the scaling section mixes two runs")
 	}
-	if page := write("latency run", "-parts=latency"); strings.Contains(page, "main run") || strings.Contains(page, "later scaling run") {
+	if page := write("whole run"); strings.Contains(page, "main run") || strings.Contains(page, "later scaling run") {
 		t.Errorf("earlier results remain:\n%s", page)
 	}
 }
