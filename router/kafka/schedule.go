@@ -36,7 +36,7 @@ func (s *session) schedule(p *partition, now time.Time) {
 // full answers whether the queue has enough for a batch, so that lingering would
 // gain nothing.
 func (s *session) full(p *partition) bool {
-	return s.cfg.Linger == 0 || p.queue.bytes >= p.topic.maxBatch
+	return !s.batchesLinger() || p.queue.bytes >= p.topic.maxBatch
 }
 
 // expire schedules the partitions whose time has come.

@@ -203,7 +203,7 @@ func (p *plan) drawOptions(r *rand.Rand) {
 	}
 	pick("-request.timeout.ms", "", "1000", "2000", "5000")
 	pick("-compression.type", "", "", "zstd", "lz4")
-	pick("-linger.ms", "", "", "5")
+	pick("-linger.ms", "", "100", "5")
 	pick("-batch.size", "", "", "16384")
 	pick("-max.queue.size.in.bytes", "", "", "1048576")
 	pick("-status.update.interval.ms", "", "500")
