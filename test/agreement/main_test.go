@@ -7,6 +7,8 @@
 //     then arrives, unless a message said that it would not.
 //  4. After an ordinary mistake, the first remedy of each message delivers every waiting event, and replays no history
 //     unless a message said so. The tests named TestAdvice check that, as an administrator who is no superuser.
+//  5. With slot recovery, the log, -check and /status advise the simplest remedy. Following it delivers every event once
+//     and in order, so neither a start nor -setup could do better. TestRemedies and TestCommonRemedies check that.
 //
 // To run more generated states, or one again:
 //
@@ -64,8 +66,12 @@ func TestGeneratedStates(t *testing.T) {
 	verifyAll(t, pgtest.Shared(t), states)
 }
 
-// verifyAll runs more states at once than there are cores, because each one mostly waits.
 func verifyAll(t *testing.T, server *pgserver.Server, states []state) {
+	playAll(t, server, states, (*world).verify)
+}
+
+// playAll runs more states at once than there are cores, because each one mostly waits.
+func playAll(t *testing.T, server *pgserver.Server, states []state, play func(*world)) {
 	proctest.Build(t, procs.RelayPackage)
 	proctest.Build(t, procs.PrunerPackage)
 	var group errgroup.Group
@@ -79,7 +85,7 @@ func verifyAll(t *testing.T, server *pgserver.Server, states []state) {
 				} else if s.since > server.Major() {
 					on = pgtest.SharedSince(t, s.since)
 				}
-				newWorld(t, on, s).verify()
+				play(newWorld(t, on, s))
 			})
 			return nil
 		})

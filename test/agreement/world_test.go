@@ -92,13 +92,15 @@ type world struct {
 
 	printed   strings.Builder // by the programs, since the history
 	written   int             // events, whose payloads count from 1
+	tableOf   map[int]string  // the outbox of each event
+	records   []int           // the events as they arrived, including duplicates
 	delivered map[int]bool
 	excused   int // the oldest events, which a message has said would not be sent
 	examined  int // bytes of printed that excused accounts for
 }
 
 func newWorld(t *testing.T, server *pgserver.Server, s state) *world {
-	w := &world{state: s, t: t, db: pgtest.CreateDB(t, server), dir: t.TempDir(), delivered: map[int]bool{}}
+	w := &world{state: s, t: t, db: pgtest.CreateDB(t, server), dir: t.TempDir(), delivered: map[int]bool{}, tableOf: map[int]string{}}
 	name := w.db.Name
 	w.names = strings.NewReplacer("$db", name, "$relay", cmp.Or(s.role, name+"_relay"), "$pruner", name+"_pruner",
 		"$app", name+"_app", "$owner", name+"_owner", "$other", name+"_other")
@@ -253,6 +255,7 @@ func (w *world) write(role string) (events []int) {
 			continue
 		}
 		w.written++
+		w.tableOf[w.written] = table
 		w.exec(fmt.Sprintf(`BEGIN; SET LOCAL ROLE %s; INSERT INTO %s (aggregatetype, aggregateid, type, payload) VALUES ('order', '1', 'Placed', '%d'); COMMIT`,
 			role, table, w.written))
 		events = append(events, w.written)
@@ -268,6 +271,7 @@ func (w *world) arrived(events []int) bool {
 			w.t.Fatalf("unexpected record %q", record.Value)
 		}
 		w.delivered[n] = true
+		w.records = append(w.records, n)
 	}
 	for _, n := range events {
 		if !w.delivered[n] {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
@@ -98,19 +99,37 @@ func TestProcedureForAPublicationThatStaysDropped(t *testing.T) {
 	})
 }
 
-func TestProcedureWhilePollingWithoutAPublication(t *testing.T) {
+// The relay has not observed a deletion, so it only warns that such events are lost.
+func TestSetupWhilePollingWithoutAPublication(t *testing.T) {
 	t.Parallel()
 	withBothWriters(t, func(t *testing.T, deletes bool) {
 		r := setUp(t, deletes)
 		r.stream()
 		r.checkpointRows()
 		r.Exec(`DROP PUBLICATION outbox_relay; ` + r.InsertSQL())
-		// Until the stream has ended, the slot's monitor can report the missing publication too, with another link.
-		message := r.awaitError("docs/runbook.md#repairing-the-publication")
+		// Until the stream has ended, the slot's monitor can report the missing publication too, in other words.
+		message := r.awaitError("mode switch is waiting")
 		r.writeEvent()
 		printed.Golden(t, "polling-without-publication", message)
-		r.resolve(printed.Read(t, message).Steps)
+		r.SetUp()
+		r.Await(`SELECT mode = 'replication' FROM outbox_relay`)
+		r.WriteAgain(time.Time{})
+		r.RequireDelivered()
 	})
+}
+
+func TestObservedDeletionKeepsTheProcedure(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, true)
+	r.runWithRecovery()
+	r.StopWriting()
+	r.awaitError(evidence)
+	r.Exec(unpublishSQL)
+	running := r.awaitError(`"message":"new rows may not be relayed"`)
+	requireInOrder(t, running, "1. Stop writers that delete their rows", "ADD TABLE")
+	r.stop()
+	r.requireSameInCheck(running, exitConfig)
+	requireInOrder(t, r.run(exitConfig), "1. Stop writers that delete their rows", "ADD TABLE")
 }
 
 func TestProcedureForAMovedSlotAndReusedPositions(t *testing.T) {

@@ -213,12 +213,24 @@ func testGrantSelect(t *testing.T, s *section) {
 	o.requireNewestLast()
 }
 
+const publishingByHand = "Repairing the publication by hand"
+
+func testPublishByHand(t *testing.T, s *section) {
+	o := newManualOperator(t, s, deployment.Config{})
+	o.StopWriting()
+	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	o.relay.AwaitRed(t, deployment.Timeout, "ADD TABLE")
+	o.next()
+	o.relay.AwaitReady(t)
+	o.RequireDelivered()
+}
+
 func (o *operator) unpublishForAWhile() {
 	o.t.Helper()
 	o.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
 	o.relay.AwaitRed(o.t, deployment.Timeout, "publication")
 	o.AwaitWrites()
-	o.visit("Repairing the publication")
+	o.visit(publishingByHand)
 	o.relay.AwaitReady(o.t)
 }
 

@@ -23,6 +23,7 @@ var procedures = map[string]func(*testing.T, *section){
 
 	"Releasing the slot":        testReleaseSlot,
 	"Repairing the publication": testRepairPublication,
+	publishingByHand:            testPublishByHand,
 	manualRecovery:              testManualRecovery,
 	"OutboxRelaySlotCreated":    testSlotCreated,
 	withoutRecovery:             testGrantSelect,

@@ -11,6 +11,8 @@ type Setup struct {
 	Position string
 	// Recover means that the column is for slot recovery.
 	Recover bool
+	// Replaces is the step whose statements the error had before BySetup, if it had any.
+	Replaces SetupStep
 }
 
 func (s *Setup) Error() string {

@@ -15,6 +15,8 @@ type Verdict struct {
 	Stream *StreamPlan
 	// Deleting is set if a writer seems to delete its rows right after their INSERT. Nothing may then recommend polling or slot recovery.
 	Deleting *progress.Deleting
+	// Adviser chooses the remedy to print for each problem.
+	Adviser Adviser
 }
 
 // StreamPlan is the result of start.Plan, with the configuration that it applies to.
@@ -46,6 +48,7 @@ const (
 	AboutFailover    Subject = "failover"
 	AboutReplication Subject = "replication"
 	AboutPublication Subject = "publication"
+	AboutSlot        Subject = "slot"
 	AboutTable       Subject = "table"
 )
 

@@ -9,6 +9,8 @@ import (
 const (
 	// InsufficientPrivilege is the SQLSTATE of a statement that the role may not run.
 	InsufficientPrivilege = "42501"
+	// UndefinedTable means that a table does not exist.
+	UndefinedTable = "42P01"
 	// CannotConnectNow is the SQLSTATE of a login to a server that is starting or shutting down.
 	CannotConnectNow = "57P03"
 	// QueryCanceled is the SQLSTATE of a statement that an administrator or statement_timeout has interrupted.
@@ -36,8 +38,7 @@ func IsUnavailableFunction(err error) bool {
 
 // ExplainMissingTable appends the remedy to an error about a table that does not exist. It returns any other error unchanged.
 func ExplainMissingTable(err error, remedy string) error {
-	const undefinedTable = "42P01"
-	if !Is(err, undefinedTable) {
+	if !Is(err, UndefinedTable) {
 		return err
 	}
 	return fmt.Errorf("%w; check the database and search_path, or %s", err, remedy)

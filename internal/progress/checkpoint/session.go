@@ -50,6 +50,8 @@ type Stream struct {
 	DeadLetters *progress.DeadLetters
 	// OnSearch is called when a search of the slot for deleted rows begins, and when it ends. It may be nil.
 	OnSearch func(running bool)
+	// Adviser chooses the remedy of a problem that the session logs. It may be nil.
+	Adviser progress.Adviser
 
 	ungated bool
 }

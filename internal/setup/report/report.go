@@ -3,6 +3,7 @@ package report
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -53,8 +54,14 @@ const (
 	RepairAndThen // two statements that cannot be sent as one query
 )
 
+// RepairedByStart reports that the repair is the relay's usual command line.
+func (f Finding) RepairedByStart() bool { return errors.As(f.Err, new(*repair.ByStart)) }
+
 // pasteable returns the finding with all of its SQL in Repair, and with the final semicolon without which psql keeps waiting.
 func (f Finding) pasteable() Finding {
+	if f.RepairedByStart() { // its message says so, and there is nothing to paste
+		f.Repair = ""
+	}
 	if f.SQL == RepairAndThen {
 		f.Repair, f.Then = f.Repair+";\n"+f.Then, ""
 	}

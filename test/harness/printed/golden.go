@@ -47,7 +47,10 @@ func Golden(t testing.TB, name, text string) {
 func requireShape(t testing.TB, text string) {
 	t.Helper()
 	Read(t, text)
-	lines, _ := splitLines(text) // Read has reported any error
+	lines, _ := splitLines(text)                               // Read has reported any error
+	if len(lines) == 1 && strings.HasSuffix(text, " -setup") { // the setup explains any other case itself
+		return
+	}
 	if len(lines) == 0 || !strings.HasPrefix(lines[len(lines)-1].Text, linkPrefix) || strings.Count(text, "docs/") != 1 {
 		t.Errorf("want one link, in the last line of:\n%s", text)
 	}
