@@ -75,7 +75,8 @@ func databaseOptions() []Option {
 		{Name: "plugin.name", Flag: noFlag, Default: "decoderbufs", Reason: "only a pgoutput slot can be taken over; others need [a new slot](migrating-from-debezium.md#a-connector-that-uses-decoderbufs)", read: (*importer).readPlugin},
 		{Name: "slot.name", Default: "debezium"},
 		told("slot.drop.on.stop", "the relay keeps its slot unless "+repair.Option("slot.drop.on.stop")+" is set as a relay option. "+
-			"Debezium drops it, so set this to false in the connector before you migrate", "false"),
+			"Debezium drops its slot when the connector stops or is reconfigured, so leave the connector unchanged, "+
+			"and create a new slot while it still runs; see docs/migrating-from-debezium.md#a-connector-that-uses-decoderbufs", "false"),
 		refused("slot.stream.params", "it changes the output of the slot"),
 		{Name: "publication.name", Default: "dbz_publication"},
 		{Name: "publication.autocreate.mode", Default: "all_tables"},

@@ -17,6 +17,19 @@ func OtherSlots(ctx context.Context, conn *pgx.Conn, own string) (names []string
 	return names, nil
 }
 
+// readsNoPublicationSQL is true for a slot whose plugin is known to ignore publications.
+const readsNoPublicationSQL = `(plugin IN ('decoderbufs', 'wal2json', 'test_decoding'))`
+
+// HasSlotWithoutPublication reports whether the database has a slot whose plugin ignores publications.
+func HasSlotWithoutPublication(ctx context.Context, conn *pgx.Conn) (found bool, _ error) {
+	err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_catalog.pg_replication_slots
+		WHERE database = current_database() AND `+readsNoPublicationSQL+`)`).Scan(&found)
+	if err != nil {
+		return false, fmt.Errorf("list the replication slots: %w", err)
+	}
+	return found, nil
+}
+
 // SharedPublication is a publication that something other than the relay may read.
 type SharedPublication struct {
 	Name string
@@ -25,7 +38,8 @@ type SharedPublication struct {
 }
 
 // SharedPublications returns all publications of the database. It leaves out the relay's own only if the relay's slot is
-// the database's only one, because PostgreSQL does not record which publications a slot is read through. It locks no table.
+// the database's only one that can read a publication, because PostgreSQL does not record which publications a slot is read through.
+// It locks no table.
 func SharedPublications(ctx context.Context, conn *pgx.Conn, ownSlot, ownPublication string) (all []SharedPublication, _ error) {
 	const relations = `ARRAY(SELECT prrelid FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid AND `
 	schemas, whole, except := `'{}'::text[]`, "true", "false"
@@ -44,7 +58,8 @@ func SharedPublications(ctx context.Context, conn *pgx.Conn, ownSlot, ownPublica
 		all, p = append(all, SharedPublication{Name: p.Name, scope: p}), Publication{}
 		return nil
 	}, `SELECT pubname::text, puballtables, `+schemas+`, `+relations+whole+`), `+relations+except+`) FROM pg_catalog.pg_publication p
-		WHERE pubname <> $2 OR EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE database = current_database() AND slot_name <> $1)
+		WHERE pubname <> $2 OR EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE database = current_database() AND slot_name <> $1
+			AND NOT `+readsNoPublicationSQL+`)
 		ORDER BY 1`, ownSlot, ownPublication)
 	if err != nil {
 		return nil, fmt.Errorf("list the publications: %w", err)
