@@ -450,7 +450,7 @@ func (w *world) noteDisclaimers() {
 
 // auditIfAdvised sends the rows that an accepted slot lacked.
 func (w *world) auditIfAdvised() {
-	if !strings.Contains(w.printed.String(), "If the table has rows, run outbox-relay") {
+	if !strings.Contains(w.printed.String(), "If the table has rows, audit the table") {
 		return
 	}
 	out, _ := w.run("", slices.Concat([]string{"outbox-relay"}, w.args, []string{"-verify", "true"})...)

@@ -32,7 +32,7 @@ func TestNewUsersJourney(t *testing.T) {
 	j.repairDeadLetter()
 
 	j.open("docs/auditing.md", "Finding an event")
-	j.requireOutput("delivered", "OK: all 1 events")
+	j.requireOutput("delivered", "OK: 1 event matches")
 	j.open("docs/recipes.md", "Removing the relay")
 	j.requireOutput("OK: all 4 events")
 	j.standby.Stop(t)

@@ -33,7 +33,7 @@ func WhilePolling(steps ...Step) *Procedure {
 
 // Audit returns the step that finds and resends the rows that a slot has missed. Only the binary has those commands.
 func Audit(condition string) Step {
-	return Do(condition+", run outbox-relay with the relay's options and this one, and then any resend that it prints", "-verify true")
+	return Do(condition+", audit the table by adding this option to the relay's command. Then run any resend that the audit prints", "-verify true")
 }
 
 // AlterPublication returns the step that changes what the relay's publication sends. Its procedure must link to OwnPublicationPage.

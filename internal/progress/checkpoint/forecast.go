@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
@@ -33,9 +32,7 @@ type Forecast struct {
 }
 
 // ErrNoCheckpoint is the Risk until a relay has run with Config.Recover.
-var ErrNoCheckpoint = repair.Sentinel(func() string {
-	return "there is no checkpoint yet; the relay writes one as soon as it has caught up with " + repair.Setting("slot.recover", "true")
-})
+var ErrNoCheckpoint = errors.New("there is no checkpoint yet; the relay writes one as soon as it has caught up")
 
 // Predict applies the relay's rules without changing anything. The progress table must have the columns for slot recovery.
 func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, publication string, ready []*eligibility.Table) Forecast {
