@@ -12,7 +12,6 @@ import (
 
 	outboxrelay "github.com/outbox-relay/outbox-relay"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/embedded"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
@@ -49,13 +48,6 @@ func TestErrorsKeepARejectedValue(t *testing.T) {
 	_, err := outboxrelay.New(offline(map[string]string{"snapshot.mode": value}))
 	if err == nil || !strings.Contains(err.Error(), value) || !strings.Contains(err.Error(), "- snapshot.mode: ") {
 		t.Errorf("got %v, want the option without a dash, and the value %q", err, value)
-	}
-}
-
-func TestPackageLevelMessagesUseLibraryWording(t *testing.T) {
-	t.Parallel()
-	if text := polling.ErrNoCheckpoint.Error(); !strings.HasSuffix(text, " slot.recover=true") {
-		t.Errorf("the wording was chosen after this message was composed: %s", text)
 	}
 }
 

@@ -14,6 +14,12 @@ func TestBothWordings(t *testing.T) {
 		inBinary, inLibrary string
 	}{
 		{func() string { return Option("slot.name") }, "-slot.name", "slot.name"},
+		{Sentinel(func() string { return Option("slot.name") }).Error, "-slot.name", "slot.name"},
+		{
+			func() string { return BySetup(SQLOrSetup(Publishes, cause, "SELECT 1")).Error() },
+			cause.Error() + "; run outbox-relay with the same options and -setup",
+			cause.Error() + "; call outboxrelay.Setup with the same Config",
+		},
 		{func() string { return Setting("mode", "polling") }, "-mode polling", "mode=polling"},
 		{func() string { return Setting("slot.create", "true") }, "-slot.create", "slot.create=true"},
 		{
