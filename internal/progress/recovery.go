@@ -42,6 +42,9 @@ type Recovery struct {
 // CheckRecoverable returns an error of class Human if polling from a row's checkpoint might miss events.
 func (s Store) CheckRecoverable(ctx context.Context, conn *pgx.Conn, row *Row, cause RecoveryCause) error {
 	found, err := s.FindObstacle(ctx, conn, row)
+	if err == nil && !found.Blocks() && row.Fresh && cause != RowsNotStreamed { // an intact slot still has the deleted rows
+		found, err = s.deletedSinceJoining(ctx, conn, row)
+	}
 	if err != nil || !found.Blocks() {
 		return err
 	}

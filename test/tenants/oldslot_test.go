@@ -76,3 +76,61 @@ func TestJoiningTenantHidesNoDamageToTheSlot(t *testing.T) {
 		}
 	}
 }
+
+var slotMoves = map[string]func(*rig){
+	"recreated": func(r *rig) { r.DropSlot(); r.CreateSlot() },
+	"advanced":  func(r *rig) { r.Exec(`SELECT pg_replication_slot_advance('outbox_relay', pg_current_wal_lsn())`) },
+}
+
+// joinStoppedRelay returns a rig whose tenant t2 is set up, but has no checkpoint yet.
+func joinStoppedRelay(t *testing.T) *rig {
+	t.Helper()
+	r := start(t, streaming, []string{"t1"})
+	r.stopAndReleaseSlot()
+	r.create("t2")
+	r.setUp()
+	return r
+}
+
+func TestMovedSlotKeepsTheOrderOfAJoiningTenant(t *testing.T) {
+	t.Parallel()
+	for name, move := range slotMoves {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := joinStoppedRelay(t)
+			r.write("t2", "t2")
+			move(r)
+			r.write("t2", "t2")
+			r.restart()
+			r.must(r.judge().ExactlyOnce())
+		})
+	}
+}
+
+func TestSkippedAndDeletedEventsOfAJoiningTenantStopTheRelay(t *testing.T) {
+	t.Parallel()
+	const exitManualIntervention = 3
+	for name, damage := range map[string]func(*rig){
+		"dropped":  func(r *rig) { r.DropSlot() },
+		"advanced": slotMoves["advanced"],
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := joinStoppedRelay(t)
+			r.Exec(r.eventSQL("t2") + `; DELETE FROM t2.outbox`)
+			r.Await(`SELECT pg_stat_get_tuples_deleted('t2.outbox'::regclass) > 0`)
+			damage(r)
+			r.Relay(tablesOption, tables).MustEnd(t, exitManualIntervention, "rows were deleted from t2.outbox")
+		})
+	}
+}
+
+func TestRollbackOfAJoiningTenantDoesNotPreventARecovery(t *testing.T) {
+	t.Parallel()
+	r := joinStoppedRelay(t)
+	r.Exec("BEGIN; " + r.eventSQL("t2") + "; ROLLBACK")
+	r.write("t2")
+	slotMoves["advanced"](r)
+	r.restart()
+	r.must(r.judge().ExactlyOnce())
+}

@@ -115,7 +115,11 @@ func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progr
 		var cause progress.RecoveryCause
 		numbered := described[row.OID]
 		switch {
-		case numbered == nil || row.Mode != string(progress.Streams) || !row.HasCheckpoint():
+		case numbered == nil || row.Mode != string(progress.Streams):
+			continue
+		case row.Fresh && moved: // a table that has just joined may be the only one with skipped events
+			cause = progress.SlotRecreated
+		case !row.HasCheckpoint():
 			continue
 		case row.State.Origin != numbered.Origin:
 			return progress.SlotRecreated, nil
