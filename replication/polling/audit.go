@@ -114,7 +114,7 @@ func (s *Source) validate(ctx context.Context, o *outbox, seen *cursor.Observati
 		if err := s.describe(ctx, o); err != nil {
 			return false, err
 		}
-		return false, o.announce(h)
+		return false, s.announce(o, h)
 	}
 	reset, err := s.findReset(ctx, o, seen)
 	if err != nil {

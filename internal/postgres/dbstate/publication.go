@@ -139,11 +139,11 @@ func (p *Publication) Entry(r Relation) Entry {
 	if p == nil {
 		return Entry{}
 	}
-	e := Entry{Coverage: p.coverage(&r), Named: p.named[r.OID]}
+	e := Entry{Coverage: p.coverage(&r), Named: p.named[r.OID], generated: p.generated}
 	if e.Coverage != Published {
 		return e
 	}
-	e.generated, e.listedBy = p.generated, p.listedBy[r.OID]
+	e.listedBy = p.listedBy[r.OID]
 	if !slices.Contains(p.schemas, r.Schema) { // which overrides the table's own entry
 		e.Filter, e.columns = p.limits[r.OID].Filter, p.limits[r.OID].Columns
 	}

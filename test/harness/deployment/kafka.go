@@ -76,3 +76,6 @@ func (d *Deployment) RejectRecords() (accept func()) {
 	}
 	return d.kafka.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1}).Remove
 }
+
+// Brokers returns the addresses of the Kafka cluster.
+func (d *Deployment) Brokers() []string { return strings.Split(d.kafka.bootstrap, ",") }
