@@ -23,54 +23,47 @@ const buildSpySQL = `CREATE TABLE builds (lock_timeout text);
 	END $$;
 	CREATE EVENT TRIGGER record_build ON ddl_command_end WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION record_build()`
 
-func TestOnlyADirectSessionGetsALockTimeout(t *testing.T) {
+func TestOnlyADirectSessionOfTheSetupGetsALockTimeout(t *testing.T) {
 	t.Parallel()
-	for name, command := range map[string]string{"-setup": ` -setup.url "$ADMIN_URL" -setup`, "-print-ddl": " -print-ddl" + toPSQL} {
-		for pooled, want := range map[bool]string{false: "1min", true: "0"} {
-			t.Run(fmt.Sprintf("%s, pooled %t", name, pooled), func(t *testing.T) {
-				t.Parallel()
-				r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`+onePerPage)
-				r.insert("outbox", 1, largeRows)
-				r.exec(buildSpySQL)
-				if pooled {
-					r.env = append(r.env, "ADMIN_URL="+pooler.Start(t, r.db.Server)(r.db.Name))
-				}
-				r.mustShell(r.command + " -mode polling" + command)
-				if got := pgtest.Lines(t, r.db, `SELECT lock_timeout FROM builds`); !slices.Equal(got, []string{want}) {
-					t.Errorf("the index was built with lock_timeout %q, want %s", got, want)
-				}
-			})
-		}
+	for pooled, want := range map[bool]string{false: "1min", true: "0"} {
+		t.Run(fmt.Sprintf("pooled %t", pooled), func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`+onePerPage)
+			r.insert("outbox", 1, largeRows)
+			r.exec(buildSpySQL)
+			if pooled {
+				r.env = append(r.env, "ADMIN_URL="+pooler.Start(t, r.db.Server)(r.db.Name))
+			}
+			r.mustShell(r.command + ` -mode polling -setup.url "$ADMIN_URL" -setup`)
+			if got := pgtest.Lines(t, r.db, `SELECT lock_timeout FROM builds`); !slices.Equal(got, []string{want}) {
+				t.Errorf("the index was built with lock_timeout %q, want %s", got, want)
+			}
+		})
 	}
 }
 
-func TestOtherClientsOfThePrintedScript(t *testing.T) {
+func TestLockTimeoutOfThePrintedScript(t *testing.T) {
 	t.Parallel()
-	const setName = "SET application_name = 'migrations';"
 	for name, test := range map[string]struct {
-		env         []string
 		firstSQL    string
+		edit        string
 		pooled      bool
 		lockTimeout string
 	}{
-		"named":             {env: []string{"PGAPPNAME=migrations"}, lockTimeout: "1min"},
-		"unnamed":           {env: []string{"PGAPPNAME="}, lockTimeout: "1min"},
-		"like JDBC":         {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, lockTimeout: "1min"},
-		"renamed":           {env: []string{"PGAPPNAME=psql"}, firstSQL: setName, lockTimeout: "1min"},
-		"renamed, pooled":   {env: []string{"PGAPPNAME=psql"}, firstSQL: setName, pooled: true, lockTimeout: "0"},
-		"named, pooled":     {env: []string{"PGAPPNAME=migrations"}, pooled: true, lockTimeout: "0"},
-		"like JDBC, pooled": {env: []string{"PGAPPNAME=", "PGTZ=Asia/Tokyo"}, firstSQL: setName, pooled: true, lockTimeout: "0"},
+		"unnamed client":            {lockTimeout: "1min"},
+		"client that names itself":  {firstSQL: "SET application_name = 'migrations';", lockTimeout: "1min"},
+		"pooled, edited as advised": {edit: ` | sed '/^--.*transaction pooler, delete/{n;d}'`, pooled: true, lockTimeout: "0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`, position bigserial)`)
 			r.exec(buildSpySQL)
-			r.env = append(r.env, test.env...)
+			r.env = append(r.env, "PGAPPNAME=")
 			if test.pooled {
 				r.env = append(r.env, "ADMIN_URL="+pooler.Start(t, r.db.Server)(r.db.Name))
 			}
 			const lastSQL = "CREATE TABLE afterwards AS SELECT current_setting('lock_timeout');"
-			r.mustShell(fmt.Sprintf("{ echo %q && %s -mode polling -print-ddl && echo %q; }", test.firstSQL, r.command, lastSQL) + toPSQL)
+			r.mustShell(fmt.Sprintf("{ echo %q && %s -mode polling -print-ddl && echo %q; }", test.firstSQL, r.command, lastSQL) + test.edit + toPSQL)
 			if got := pgtest.Lines(t, r.db, `TABLE builds`); !slices.Equal(got, []string{test.lockTimeout}) {
 				t.Errorf("the index was built with lock_timeout %q, want %s", got, test.lockTimeout)
 			}
