@@ -66,7 +66,7 @@ func TestContentInPlaceOfAPathIsExplained(t *testing.T) {
 		"CA certificates":   {args: []string{"-database.sslrootcert", pemKey}},
 		"connection string": {args: []string{"-database.url", "postgres://127.0.0.1:1/shop?sslkey=" + url.PathEscape(pemKey)}},
 		"libpq's variable":  {env: []string{"PGSSLKEY=" + pemKey}},
-		"password":          {args: []string{"-database.password.file", "hunter2!"}},
+		"password":          {args: []string{"-database.password.file", "password=hunter2"}},
 		"key store":         {args: []string{"-security.protocol", "SSL", "-ssl.keystore.location", keyLine}},
 		"web configuration": {args: []string{"-web.config.file", "basic_auth_users:\n  admin: hunter2"}},
 		"configuration":     {args: []string{"-config", `{"name": "outbox", "database.password": "hunter2"}`}},
@@ -97,45 +97,35 @@ func TestShortContentInPlaceOfAPathIsNotPrinted(t *testing.T) {
 	}
 }
 
-func TestPrintedFileSaysHowToKeepABareName(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]string{"shop+2": "./NAME", "./shop+2": "\ndatabase.password.file=./shop+2\n"} {
-		if out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name); !strings.Contains(out, want) {
-			t.Errorf("the output for %s lacks %q:\n%s", name, want, out)
-		}
-	}
-}
-
 // A configuration is often converted before the secret's file exists, or outside the systemd unit that provides it.
-func TestPrintedFileKeepsTheUsualNamesOfSecretFiles(t *testing.T) {
+func TestNameOfAMissingSecretFileIsPrintedAsGiven(t *testing.T) {
 	t.Parallel()
-	for name, usual := range map[string]bool{
-		"db-password": true, "pgpass": true, "DATABASE_PASSWORD": true, "relay_secret": true, "key-passphrase": true,
-		"pg15-password": true, "PG15_PASSWORD": true, "password-prod": false, "dbPassword": false, "shop2": false,
-	} {
-		out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", name)
-		if !strings.Contains(out, "\ndatabase.password.file="+name+"\n") {
-			t.Errorf("the printed file lacks %s:\n%s", name, out)
-		}
-		if warned := strings.Contains(out, pathAdvice); warned == usual {
-			t.Errorf("%s: the file asks for a path: %t, want %t:\n%s", name, warned, !usual, out)
+	for _, name := range []string{"db-password", "postgres-prod", "db@prod", "shop+2", "$(PW_FILE)", "3f2b8c1e-7d4a-4e6b-9a05-c81d2e7f6b34"} {
+		for _, mode := range []string{"-config.print", "-config.print=file"} {
+			out := outputWithoutServers(t, procs.RelayPackage, nil, mode, "-database.password.file", name)
+			if !strings.Contains(out, name) || strings.Contains(out, pathAdvice) {
+				t.Errorf("%s does not print %s as a path:\n%s", mode, name, out)
+			}
 		}
 	}
 }
 
-func TestPasswordInPlaceOfAPathIsNotPrinted(t *testing.T) {
+func TestErrorForASecretFileHasTheReasonButNotTheValue(t *testing.T) {
 	t.Parallel()
-	for _, password := range []string{
-		"Tr0ub4dor&3", "P@ssw0rd", "correct horse battery staple", "Qm7Xk2Lp9Vt4Rb8Zw",
-		"9f86d081884c7d659a2feaa0c55ad015", "3f2b8c1e-7d4a-4e6b-9a05-c81d2e7f6b34",
+	const missing = "no such file or directory"
+	for value, reason := range map[string]string{
+		"db-password":             missing,
+		"Tr0ub4dor&3":             missing,
+		"S3cret.pass":             missing,
+		"/hunter2":                missing,
+		keyLine:                   missing,
+		strings.Repeat("pw", 200): "file name too long",
+		t.TempDir():               "is a directory",
 	} {
-		out := outputWithoutServers(t, procs.RelayPackage, nil, "-config.print=file", "-database.password.file", password)
-		hides(t, "the printed file", out, password)
-	}
-	// These could be the names of files too, so only the output that no program loads can do without them.
-	for _, password := range []string{"hunter2", "SuperSecret", "s3cr3t-pw", "correct-horse-battery-staple", "mysecretpassword", "monkey"} {
-		for _, mode := range []string{"-config.print", "-errors.retry.timeout=1"} {
-			hides(t, mode, outputWithoutServers(t, procs.RelayPackage, nil, mode, "-database.password.file", password), password)
+		out := outputWithoutServers(t, procs.RelayPackage, nil, "-errors.retry.timeout=1", "-database.password.file", value)
+		hides(t, "the error", out, value)
+		if !strings.Contains(out, "database.password.file") || !strings.Contains(out, reason) {
+			t.Errorf("the error lacks the option or %q:\n%s", reason, out)
 		}
 	}
 }

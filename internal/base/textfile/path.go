@@ -24,41 +24,13 @@ var (
 	}, "|"))
 	// base64Text also takes a text as short as a generated password, unless that could be an absolute path.
 	base64Text = regexp.MustCompile(`^([A-Za-z0-9+/ ]{24,}|[A-Za-z0-9+][A-Za-z0-9+/]{15,})={0,2}$`)
-	usualPath  = regexp.MustCompile(strings.Join([]string{
-		`^(\.{0,2}|~|[A-Za-z]:|\$\{?\w+\}?|%\w+%?)[/\\]`, // it begins with a root or a variable
-		`^[\pL\d_. -]+([/\\][\pL\d_. -]+)+$`,             // it has a directory
-		`^[\pL\d_. -]*\.[a-z][a-z\d]*$`,                  // it has an extension
-	}, "|"))
-	// secretFileName matches the usual names of such files, as in db-password, pgpass or KAFKA_SECRET.
-	secretFileName = regexp.MustCompile(lowerCaseName + "|" + strings.ToUpper(lowerCaseName))
-	// portableName has the characters that POSIX recommends for a file's name, and that Kubernetes allows in a Secret's key.
-	portableName = regexp.MustCompile(`^[\w.-]+$`)
-	// hexText matches a generated secret in hexadecimal, including a UUID.
-	hexText = regexp.MustCompile(`^[\da-fA-F-]{24,}$`)
 )
-
-const lowerCaseName = `^([a-z]+[0-9]*[_-])*(pg|db)?(pass(word|wd|phrase)?|pwd?|secret|token|key|credentials?|creds|url|dsn)$`
 
 // IsContent reports that a value which should be a path looks like a key, a token or a configuration instead.
 // It is false for the path of any existing file, so that no working configuration depends on the guess.
 func IsContent(value string) bool {
 	binaryOrLines := !utf8.ValidString(value) || strings.ContainsFunc(strings.TrimSpace(value), unicode.IsControl)
 	return (binaryOrLines || contentMarker.MatchString(value) || isBase64(value)) && !exists(value)
-}
-
-// MayBePassword is IsContent for a file whose content can be any text. Only what looks like a path counts as one.
-func MayBePassword(value string) bool {
-	return IsContent(value) || (value != "" && !usualPath.MatchString(value) && !exists(value))
-}
-
-// IsUsualSecretName reports that a value is a common name for a secret's file, and so is unlikely to be the secret.
-func IsUsualSecretName(value string) bool {
-	return secretFileName.MatchString(value)
-}
-
-// MayBeFileName reports that a value could name a file in the working directory. So could many simple passwords.
-func MayBeFileName(value string) bool {
-	return portableName.MatchString(value) && !hexText.MatchString(value) && !IsContent(value)
 }
 
 // CheckPaths returns ErrNotPath if a value IsContent. It precedes a call that opens files without Read.

@@ -4,19 +4,11 @@ import "github.com/outbox-relay/outbox-relay/internal/base/textfile"
 
 // Path is for an option that names a file which may hold a secret. A value that looks like the file's content is hidden.
 // It is not rejected, because a program may never read the file, as with a key when TLS is off.
-func Path() Attr { return pathUnless(textfile.IsContent) }
-
-// secretPath is Path for a file whose content can be any text. The file may not exist yet, or only in a systemd unit,
-// so the usual names of such files are still shown.
-func secretPath() Attr {
-	return pathUnless(func(text string) bool { return textfile.MayBePassword(text) && !textfile.IsUsualSecretName(text) })
-}
-
-func pathUnless(isContent func(string) bool) Attr {
+func Path() Attr {
 	return func(o *Option) {
 		o.isPath = true
 		o.show = func(text string) string {
-			if isContent(text) {
+			if textfile.IsContent(text) {
 				return hide(text)
 			}
 			return text

@@ -97,7 +97,7 @@ func SplitList(s string) []string {
 func (g *Group) Secret(dst *func() (string, error), name, what string) {
 	file := name + ".file"
 	declare(g, new(string), name, "", "", what, "string", parseString, []Attr{Sensitive(), Verbatim()})
-	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, []Attr{secretPath()})
+	declare(g, new(string), file, "", "", "`file` with the "+what, "", parseString, []Attr{Path()})
 	g.set.Rule(func() error {
 		text, path := g.set.option(name).text, g.set.option(file).text
 		*dst = nil
@@ -150,16 +150,13 @@ var (
 // ReadSecret returns the content of an option's file less one newline at its end, which editors and echo put there. An empty
 // file is an error: it is more likely a mount that went wrong than an empty password.
 func ReadSecret(option, path string) (string, error) {
-	content, err := textfile.Read(path)
-	if err != nil && textfile.MayBePassword(path) {
-		err = textfile.ErrNotPath
-	}
+	content, err := textfile.ReadSecret(path)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", repair.Option(option), err)
 	}
 	secret := strings.TrimSuffix(strings.TrimSuffix(string(content), "\n"), "\r")
 	if secret == "" {
-		return "", fmt.Errorf("%s: %s is empty", repair.Option(option), path)
+		return "", fmt.Errorf("%s: the file is empty", repair.Option(option))
 	}
 	return secret, nil
 }
