@@ -2,8 +2,8 @@ package verify
 
 import (
 	"encoding/json"
+	"fmt"
 	"hash/maphash"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -33,36 +33,73 @@ func newFingerprinter(envelope Envelope) fingerprinter {
 func (f fingerprinter) of(text string) fingerprint {
 	key := maphash.String(f.seed, text)
 	if _, known := f.byText[key]; !known {
-		f.byText[key] = max(firstFingerprint, fingerprint(f.hash(json.RawMessage(text), "")))
+		f.byText[key] = max(firstFingerprint, fingerprint(f.hashSchema(text)))
 	}
 	return f.byText[key]
 }
 
-// hash takes the value of an attribute, or the whole schema. In an envelope, it omits the names of types: nested
-// records inherit their namespace from the envelope, whose name depends on the sender's first event.
-func (f fingerprinter) hash(value json.RawMessage, attribute string) (sum uint64) {
-	var text string
-	var list []json.RawMessage
-	var object map[string]json.RawMessage
-	ignoreNames := f.envelope == AvroEnvelope
-	switch {
-	case json.Unmarshal(value, &text) == nil:
-		if ignoreNames && attribute != "name" {
-			text = text[strings.LastIndex(text, ".")+1:]
+// hashSchema reads the text once, so that its cost does not depend on how deeply the schema is nested.
+func (f fingerprinter) hashSchema(text string) uint64 {
+	if json.Valid([]byte(text)) { // which also bounds the depth
+		decoder := json.NewDecoder(strings.NewReader(text))
+		decoder.UseNumber()
+		if sum, err := f.hashValue(decoder, ""); err == nil {
+			return sum
 		}
-		return f.chain(0, []byte(text))
-	case json.Unmarshal(value, &list) == nil:
-		for _, item := range list {
-			sum = maphash.Comparable(f.seed, [2]uint64{sum, f.hash(item, attribute)})
-		}
-	case json.Unmarshal(value, &object) == nil:
-		for _, name := range slices.Sorted(maps.Keys(object)) {
-			if !ignoreNames || slices.Contains(decodingAttributes, name) || (attribute == "fields" && name == "name") {
-				sum = f.chain(sum^f.hash(object[name], name), []byte(name))
-			}
-		}
-	default:
-		return f.chain(0, value)
 	}
-	return sum
+	return f.chain(0, []byte(text)) // a Protobuf schema, for example
+}
+
+// hashValue reads the value of an attribute, or the whole schema. In an envelope, it omits the names of types: nested
+// records inherit their namespace from the envelope, whose name depends on the sender's first event.
+func (f fingerprinter) hashValue(decoder *json.Decoder, attribute string) (uint64, error) {
+	token, err := decoder.Token()
+	if err != nil {
+		return 0, err
+	}
+	switch token {
+	case json.Delim('['):
+		return f.hashList(decoder, attribute)
+	case json.Delim('{'):
+		return f.hashObject(decoder, attribute)
+	}
+	text, isString := token.(string)
+	if !isString {
+		text = fmt.Sprint(token)
+	} else if f.envelope == AvroEnvelope && attribute != "name" {
+		text = text[strings.LastIndex(text, ".")+1:]
+	}
+	return f.chain(0, []byte(text)), nil
+}
+
+func (f fingerprinter) hashList(decoder *json.Decoder, attribute string) (sum uint64, err error) {
+	for decoder.More() {
+		item, err := f.hashValue(decoder, attribute)
+		if err != nil {
+			return 0, err
+		}
+		sum = maphash.Comparable(f.seed, [2]uint64{sum, item})
+	}
+	_, err = decoder.Token() // the closing bracket
+	return sum, err
+}
+
+// hashObject adds the hashes of the members, so that their order does not matter.
+func (f fingerprinter) hashObject(decoder *json.Decoder, attribute string) (sum uint64, err error) {
+	for decoder.More() {
+		key, err := decoder.Token()
+		if err != nil {
+			return 0, err
+		}
+		name := fmt.Sprint(key)
+		value, err := f.hashValue(decoder, name)
+		if err != nil {
+			return 0, err
+		}
+		if f.envelope != AvroEnvelope || slices.Contains(decodingAttributes, name) || (attribute == "fields" && name == "name") {
+			sum += maphash.Comparable(f.seed, [2]uint64{maphash.String(f.seed, name), value})
+		}
+	}
+	_, err = decoder.Token() // the closing brace
+	return sum, err
 }
