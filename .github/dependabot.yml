@@ -6,7 +6,7 @@ updates:
     groups:
       modules: { patterns: ["*"] }
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /.github/actions/servers]
     schedule: { interval: monthly }
   - package-ecosystem: docker
     directory: /

@@ -30,10 +30,9 @@ jobs:
       - name: Check that the tag matches the chart
         run: test "v$(bash deploy/packaging/version.sh)" = "$GITHUB_REF_NAME"
       - run: make dist-release
-      - name: Add the chart, the source archive and SBOMs
+      - name: Add the chart and SBOMs
         run: |
           helm package --destination dist deploy/helm/outbox-relay
-          git archive -o "dist/outbox-relay-${GITHUB_REF_NAME#v}.tar.gz" HEAD
           cd dist
           for archive in *.tar.gz *.zip; do syft "$archive" -o "spdx-json=$archive.sbom.json"; done
           sha256sum outbox-relay* >SHA256SUMS
