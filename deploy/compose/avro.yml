@@ -16,12 +16,12 @@ services:
   relay:
     environment:
       OUTBOX_RELAY_VALUE_CONVERTER: avro
-      OUTBOX_RELAY_VALUE_CONVERTER_SCHEMA_REGISTRY_URL: http://registry:8080/apis/ccompat/v6
+      OUTBOX_RELAY_VALUE_CONVERTER_SCHEMA_REGISTRY_URL: http://registry:8080/apis/ccompat/v7
     depends_on:
       registry: { condition: service_healthy }
 
   kafka-ui:
     environment:
-      KAFKA_CLUSTERS_0_SCHEMAREGISTRY: http://registry:8080/apis/ccompat/v6
+      KAFKA_CLUSTERS_0_SCHEMAREGISTRY: http://registry:8080/apis/ccompat/v7
     depends_on:
       registry: { condition: service_healthy }

@@ -32,7 +32,7 @@ type schemaRegistry struct {
 func (r *schemaRegistry) declare(g *options.Group, kind string) {
 	name := kind + ".converter."
 	c := &r.config
-	g.List(&c.URLs, name+"schema.registry.url", nil, "avro converter: `URLs` of the schema registry (Apicurio: …/apis/ccompat/v6)", options.Address())
+	g.List(&c.URLs, name+"schema.registry.url", nil, "avro converter: `URLs` of the schema registry (Apicurio: …/apis/ccompat/v7)", options.Address())
 	r.auth.declare(g, name)
 	declareTLS(g, &r.tls, name+"schema.registry.")
 	g.String(&r.proxyHost, name+"proxy.host", "", "`host` of an HTTP proxy for the schema registry; overrides HTTPS_PROXY and HTTP_PROXY")

@@ -43,7 +43,7 @@ var foreignClasses = []struct{ part, reason string }{
 	{"io.debezium.converters.CloudEventsConverter", "this converter is not supported; to send CloudEvents in binary mode, see docs/go.md#cloudevents"},
 	{"io.debezium.converters.ByteArrayConverter", "it passes bytea columns to its delegate; for bytea, use BinaryDataConverter (binary) or Kafka's own ByteArrayConverter (bytearray)"},
 	{"Serializer", "this is a producer serializer, not a converter; Connect would not start with it"},
-	{"apicurio", "Apicurio's wire format is not supported; with its registry, use " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v6"},
+	{"apicurio", "Apicurio's wire format is not supported; with its registry, use " + avroConverter + ", with schema.registry.url=http://REGISTRY/apis/ccompat/v7"},
 	{"Protobuf", noProtobuf}, {"JsonSchema", "JSON Schema is not supported; " + instead},
 	{"schemaregistry", "this registry is not supported; " + instead}, {"Avro", "unsupported converter class; " + instead},
 }

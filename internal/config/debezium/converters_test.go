@@ -38,7 +38,7 @@ func TestConverters(t *testing.T) {
 		{"text with a registry", []string{v, "StringConverter", v + ".schema.registry.url", "http://r"}, []string{v, "string", v + ".schema.registry.url", "(unset)"}},
 		{"Protobuf", []string{"key.converter", "io.confluent.connect.protobuf.ProtobufConverter"}, []string{"!docs/avro.md#protobuf-with-a-schema-registry"}},
 		{"JSON Schema", []string{"key.converter", "io.confluent.connect.json.JsonSchemaConverter"}, []string{"!JSON Schema is not supported; for a schema registry"}},
-		{"Apicurio", []string{v, "io.apicurio.registry.utils.converter.AvroConverter"}, []string{"!/apis/ccompat/v6"}},
+		{"Apicurio", []string{v, "io.apicurio.registry.utils.converter.AvroConverter"}, []string{"!/apis/ccompat/v7"}},
 		{"CloudEvents", []string{v, "io.debezium.converters.CloudEventsConverter"}, []string{"!CloudEvents"}},
 		{"serializer", []string{v, "org.apache.kafka.common.serialization.StringSerializer"}, []string{"!not a converter"}},
 		{"Debezium's byte arrays", []string{v, "io.debezium.converters.ByteArrayConverter"}, []string{"!BinaryDataConverter (binary)"}},
