@@ -153,7 +153,7 @@ func (m *matcher) standsFor(d *deadLetter, topic string, forms deadLetterForms) 
 	if d.intended != 0 && topic != "" && m.hasher.topic(topic) != d.intended {
 		return false
 	}
-	return forms.encoded == d.asRecord || forms.encoded == d.asRow || forms.readable == d.asRecord
+	return forms.encoded == d.asRecord || forms.encoded == d.asRow || forms.readable == d.asRecord || forms.readableKey == d.asRecord
 }
 
 // ownersOf returns the events that a dead letter may stand for.
@@ -185,9 +185,13 @@ func (a *audit) undeliveredWithID(id uint64) (events []*event) {
 type deadLetterForms struct {
 	encoded  uint32
 	readable uint32 // if the registry has rejected its schema
+	// readableKey is readable with an encoded value, as earlier releases wrote it for an envelope without topic.prefix.
+	readableKey uint32
 }
 
-func onlyForm(hash uint32) deadLetterForms { return deadLetterForms{encoded: hash, readable: hash} }
+func onlyForm(hash uint32) deadLetterForms {
+	return deadLetterForms{encoded: hash, readable: hash, readableKey: hash}
+}
 
 func (m *matcher) deadLetterOf(row *Row) deadLetterForms {
 	rec, unconverted := row.Record, &row.unconverted
@@ -199,7 +203,10 @@ func (m *matcher) deadLetterOf(row *Row) deadLetterForms {
 	}
 	forms := onlyForm(m.hasher.rejectedRecord(rec))
 	if avro := row.Table.avro; avro != nil {
-		forms.readable = m.hasher.rejectedRecord(avro.readable(*unconverted))
+		readable := avro.readable(*unconverted)
+		forms.readable = m.hasher.rejectedRecord(readable)
+		readable.Value = unconverted.Value
+		forms.readableKey = m.hasher.rejectedRecord(readable)
 	}
 	return forms
 }

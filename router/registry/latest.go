@@ -64,14 +64,14 @@ func withReferences(ctx context.Context, client *sr.Client, root sr.Schema, seen
 
 // newTranscoder converts from own to the last of texts.
 func newTranscoder(own string, texts []string) (*transcode.Transcoder, error) {
-	from, err := parse(own)
+	from, err := parse(withoutLeadingDot.Replace(own))
 	if err != nil {
 		return nil, err
 	}
 	var named avro.SchemaCache
 	var to *avro.Schema
 	for _, text := range texts {
-		if to, err = named.Parse(text, avro.WithLaxNames(nil)); err != nil {
+		if to, err = named.Parse(withoutLeadingDot.Replace(text), avro.WithLaxNames(nil)); err != nil {
 			return nil, err
 		}
 	}

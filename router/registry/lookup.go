@@ -30,11 +30,7 @@ func (r *Registry) lookupSide(ctx context.Context, s *side, topic string, of *sc
 	}
 	a := r.find(question{side: s, topic: topic, text: of.Text}, of)
 	if !a.known {
-		readOnly := &side{Config: s.Config, name: s.name, clients: s.clients}
-		readOnly.healthy.Store(s.healthy.Load())
-		readOnly.AutoRegister, readOnly.UseLatest = false, s.UseLatest && !s.AutoRegister
-		result, err := readOnly.obtain(ctx, a.subject, of.Text)
-		s.healthy.Store(readOnly.healthy.Load())
+		result, err := s.underAcceptedName(ctx, s.lookUp, a.subject, of)
 		if err != nil && !errors.As(err, new(*RefusedError)) {
 			return nil, fmt.Errorf("look up subject %q in schema registry %s: %w", a.subject, s, err)
 		}

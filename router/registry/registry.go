@@ -67,6 +67,7 @@ type question struct {
 type registration struct {
 	id         int
 	text       string
+	foundIn    string                // the subject, as underAcceptedName has chosen it
 	transcoder *transcode.Transcoder // nil if values need no conversion
 }
 
@@ -153,7 +154,7 @@ func (r *Registry) resolve(ctx context.Context, s *side, a *answer, of *schema.R
 	lost := a.lost
 	r.mu.Unlock()
 	for attempt := 1; ; attempt++ {
-		result, err := s.obtain(ctx, a.subject, of.Text)
+		result, err := s.underAcceptedName(ctx, s.obtain, a.subject, of)
 		until := time.Now().Add(r.rejectionTTL)
 		switch {
 		case err == nil:

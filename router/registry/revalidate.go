@@ -86,12 +86,13 @@ func sameSchema(a, b string) bool {
 // invalidate makes the next event with this schema request a new id.
 func (r *Registry) invalidate(cached cachedID, answers []*answer) {
 	r.mu.Lock()
+	subject := answers[0].foundIn
 	for _, a := range answers {
 		a.known, a.lost = false, true
 	}
 	r.mu.Unlock()
 	r.observe("lost")
-	r.log.Error().Str("registry", cached.side.String()).Str("subject", answers[0].subject).Int("schema_id", cached.id).
+	r.log.Error().Str("registry", cached.side.String()).Str("subject", subject).Int("schema_id", cached.id).
 		Msg("schema registry lost a schema, so consumers may decode records to wrong values; " +
 			"stop the consumers and all relays before you restore it, and follow docs/runbook.md#outboxrelayschemalost")
 }

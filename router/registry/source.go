@@ -170,7 +170,7 @@ func (r *Registry) frame(a *answer, data []byte) ([]byte, error) {
 	}
 	converted, omitted, err := a.transcoder.Append(bytes.Clone(data[:schema.FrameSize]), data[schema.FrameSize:])
 	if err != nil {
-		return nil, fmt.Errorf("the event does not fit the latest schema of subject %q (use.latest.version): %w; register a version that accepts it", a.subject, err)
+		return nil, fmt.Errorf("the event does not fit the latest schema of subject %q (use.latest.version): %w; register a version that accepts it", a.foundIn, err)
 	}
 	r.warnAboutOmitted(a, omitted)
 	return converted, nil
@@ -192,7 +192,7 @@ func readableWith(parse func(string) (*avro.Schema, error), data []byte, schemaT
 	if schemaText == `"bytes"` {
 		return data[schema.FrameSize:]
 	}
-	s, err := parse(schemaText)
+	s, err := parse(withoutLeadingDot.Replace(schemaText))
 	if err != nil {
 		return data
 	}

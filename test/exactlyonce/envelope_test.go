@@ -84,3 +84,20 @@ func TestReceiptsOfThePreviousReleaseSuppressDuplicates(t *testing.T) {
 		}
 	})
 }
+
+// The upgrade corrects the namespace of such an envelope, and so changes its schema's id.
+func TestReceiptsOfAnAvroEnvelopeWithoutTopicPrefixSurviveTheUpgrade(t *testing.T) {
+	t.Parallel()
+	previous := release.Relay(t, release.Eleventh)
+	registry := srfake.New()
+	t.Cleanup(registry.Close)
+	r := newRig(t, setup{manual: true, mode: polling})
+	r.args = append(r.args, "-table.fields.additional.placement=type:envelope", "-value.converter=avro", "-value.converter.schema.registry.url", registry.URL())
+	old := proctest.Launch(t, procs.Config{Path: previous, Args: r.args}).Streaming(t)
+	old.Await(t, 0, acquiredMessage)
+	r.crashAfterCommit(t, old, 20)
+
+	p := r.start(t)
+	awaitMetric(t, p, deduplicatedMetric, 20)
+	r.requireEachIDOnce(t, p)
+}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	envelope    = "table.fields.additional.placement=type:envelope:eventType"
+	envelope    = "table.fields.additional.placement=type:envelope:eventType\ntopic.prefix=shop"
 	avroKeys    = "key.converter=avro\nkey.converter.schema.registry.url=REGISTRY"
 	ownSchemas  = "value.converter.auto.register.schemas=false\nvalue.converter.use.latest.version=true"
 	numberField = `{"name":"n","type":"long"}`

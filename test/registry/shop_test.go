@@ -47,7 +47,7 @@ func newShop(t *testing.T, registry string, options ...string) *shop {
 	s.stand = stand{db: pgtest.NewDB(t), brokers: cluster.ListenAddrs(), schemas: registryClient(t, front.Listener.Addr().String())}
 	s.topic = topicPrefix + s.db.Name
 	options = append(options, "database.url="+s.db.DSN, "slot.name="+s.db.Name, "bootstrap.servers="+bootstrap,
-		"topic.creation.enable=true", "topic.creation.default.partitions=1", "topic.prefix=shop",
+		"topic.creation.enable=true", "topic.creation.default.partitions=1",
 		"errors.tolerance=all", "errors.deadletterqueue.topic.name=dead", "web.listen-address=127.0.0.1:0",
 		"table.expand.json.payload=true", "value.converter=avro", "value.converter.schema.registry.url=REGISTRY")
 	text := strings.ReplaceAll(strings.Join(options, "\n"), "REGISTRY", front.URL+confluent)
@@ -58,9 +58,15 @@ func newShop(t *testing.T, registry string, options ...string) *shop {
 	return s
 }
 
-func (s *shop) start() {
+func (s *shop) start(args ...string) {
 	s.t.Helper()
-	s.relay = proctest.Launch(s.t, procs.Config{Args: []string{"-config", filepath.Join(s.dir, "outbox.conf")}}).Streaming(s.t)
+	s.startProgram(proctest.Build(s.t, procs.RelayPackage), args...)
+}
+
+func (s *shop) startProgram(path string, args ...string) {
+	s.t.Helper()
+	args = append([]string{"-config", filepath.Join(s.dir, "outbox.conf")}, args...)
+	s.relay = proctest.Launch(s.t, procs.Config{Path: path, Args: args}).Streaming(s.t)
 }
 
 func (s *shop) write(payloads ...string) {
@@ -99,7 +105,7 @@ func (s *shop) register(fields string) {
 	}
 }
 
-// allowAnySchema sets the global level, because this version of Apicurio cannot set NONE for one subject.
+// allowAnySchema sets the global level, because Apicurio 2 cannot set NONE for one subject.
 func (s *shop) allowAnySchema() {
 	s.t.Helper()
 	set := func(level sr.CompatibilityLevel) {

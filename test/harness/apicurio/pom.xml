@@ -7,7 +7,7 @@
     <dependency>
       <groupId>io.apicurio</groupId>
       <artifactId>apicurio-registry-app</artifactId>
-      <version>2.3.1.Final</version>
+      <version>VERSION</version>
       <classifier>all</classifier>
       <type>tar.gz</type>
       <exclusions>
