@@ -3,6 +3,7 @@ package registry_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/apicurio"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
@@ -14,12 +15,19 @@ const (
 	byTopicAndRecordName  = "value.converter.value.subject.name.strategy=TopicRecordNameStrategy"
 )
 
+var strategies = map[string]string{"topic": byTopicName, "record": byRecordName, "topic and record": byTopicAndRecordName}
+
 func TestEnvelopeWithoutTopicPrefix(t *testing.T) {
 	need.FullSuite(t, "a schema registry")
 	registry := startRegistry(t)
-	for name, strategy := range map[string]string{"topic": byTopicName, "record": byRecordName, "topic and record": byTopicAndRecordName} {
-		t.Run(name+"/new", func(t *testing.T) { testValidNamespace(newShop(t, registry, envelopeWithoutPrefix, strategy)) })
-		t.Run(name+"/upgraded", func(t *testing.T) { testUpgradeOfTheNamespace(newShop(t, registry, envelopeWithoutPrefix, strategy)) })
+	for name, strategy := range strategies {
+		t.Run("new by "+name, func(t *testing.T) { testValidNamespace(newShop(t, registry, envelopeWithoutPrefix, strategy)) })
+	}
+	if apicurio.Selected().ChecksNamespaces {
+		return // No earlier release could deliver to it, so there is nothing to upgrade.
+	}
+	for name, strategy := range strategies {
+		t.Run("upgraded by "+name, func(t *testing.T) { testUpgradeOfTheNamespace(newShop(t, registry, envelopeWithoutPrefix, strategy)) })
 	}
 	for name, keys := range map[string]string{"text keys": "", "Avro keys": avroKeys} {
 		t.Run("older dead letter with "+name, func(t *testing.T) { testOlderDeadLetter(newShop(t, registry, envelopeWithoutPrefix, keys)) })

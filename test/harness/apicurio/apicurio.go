@@ -23,6 +23,8 @@ var pomTemplate []byte
 type Release struct {
 	// ConfluentPath is where it serves Confluent's API.
 	ConfluentPath string
+	// ChecksNamespaces reports that it rejects an Avro schema with an invalid namespace.
+	ChecksNamespaces bool
 
 	version   string
 	program   string // a pattern for the JAR file in its archive
@@ -32,7 +34,7 @@ type Release struct {
 // Selected returns Apicurio 2, which runs on the Java that Kafka needs, or Apicurio 3 if OUTBOX_TEST_APICURIO3 is set.
 func Selected() Release {
 	if os.Getenv("OUTBOX_TEST_APICURIO3") != "" {
-		return Release{ConfluentPath: "/apis/ccompat/v7", version: "3.3.3", program: "quarkus-run.jar", javaMajor: 21}
+		return Release{ConfluentPath: "/apis/ccompat/v7", ChecksNamespaces: true, version: "3.3.3", program: "quarkus-run.jar", javaMajor: 21}
 	}
 	// The path v7 exists only from 2.4 on.
 	return Release{ConfluentPath: "/apis/ccompat/v6", version: "2.3.1.Final", program: "*-runner.jar", javaMajor: 11}
