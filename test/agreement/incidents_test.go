@@ -19,6 +19,8 @@ type incident struct {
 	logs string
 	// whileRunning also tries the damage under a running relay.
 	whileRunning bool
+	// exits means that a running relay stops at the next event.
+	exits bool
 	// fix follows advice that has no command.
 	fix func(*world)
 }
@@ -112,7 +114,7 @@ func incidentsRepairedByHand() []incident {
 	return []incident{
 		{state: damaged("no inserts", publishUpdates), remedy: byHand, logs: "does not publish inserts", whileRunning: true},
 		{state: filtered, remedy: byHand, logs: "hides rows", whileRunning: true},
-		{state: listed, remedy: byHand, logs: "column list"},
+		{state: listed, remedy: byHand, logs: "column list", whileRunning: true, exits: true},
 		{state: damaged("unlogged", unpublish, `ALTER TABLE outbox SET UNLOGGED`), remedy: byHand, logs: "is unlogged"},
 		{state: reset, remedy: byHand, logs: "raise the sequence"},
 		{state: renamed, remedy: byHand, logs: "created_at", fix: func(w *world) { w.configure("table.field.event.timestamp=written_at") }},

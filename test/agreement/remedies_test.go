@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -39,6 +40,13 @@ func resolveAll(t *testing.T, incidents []incident) {
 			relay := w.launch().Listening(w.t)
 			relay.AwaitSlot(w.t)
 			w.exec(i.damage...)
+			if i.exits {
+				w.write("postgres")
+				relay.AwaitEnd(w.t, timeout)
+				if last := relay.LastError(w.t); !strings.Contains(last, i.logs) {
+					w.t.Errorf("the relay exits with another remedy:\n%s", last)
+				}
+			}
 			w.resolve(i, relay)
 		}
 	}
@@ -126,6 +134,7 @@ func (w *world) followLog(i incident, relay *proctest.Relay) {
 		relay.AwaitEnd(w.t, timeout)
 		i.fix(w)
 	}
+	w.requireSameStatementsInCheck(message)
 	w.runPrintedSQL(message)
 	w.write("postgres")
 	// A statement may leave a second fault, as an unlogged table is also unpublished.
@@ -139,6 +148,19 @@ func (w *world) followLog(i incident, relay *proctest.Relay) {
 		relay.Stop(w.t)
 	}
 	w.awaitIdleSlot()
+}
+
+func (w *world) requireSameStatementsInCheck(message string) {
+	statements := printed.Read(w.t, message).All(printed.Statement)
+	if statements == nil {
+		return
+	}
+	report, _ := w.relayCommand("-check")
+	for _, statement := range statements {
+		if !strings.Contains(report, statement) {
+			w.t.Errorf("-check lacks the log's statement %s:\n%s", statement, report)
+		}
+	}
 }
 
 // awaitStatus returns the relay's /status once it has a phrase, unless the relay exits first.

@@ -83,7 +83,7 @@ func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string
 		return Forecast{Risk: forecast.Refusal}
 	}
 	if !lost || !forecast.Recovers {
-		forecast.Risk = c.risk(ctx, conn, tracked)
+		forecast.Risk = c.risk(ctx, conn, tracked, !lost && slot.Active)
 	}
 	return forecast
 }
@@ -142,7 +142,7 @@ func (c *config) refusal(ctx context.Context, conn *pgx.Conn, rows []progress.Ro
 }
 
 // risk returns the first obstacle to a later recovery, even one that cannot have cost an event yet.
-func (c *config) risk(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+func (c *config) risk(ctx context.Context, conn *pgx.Conn, rows []progress.Row, streaming bool) error {
 	for _, row := range rows {
 		switch {
 		case row.Mode == string(progress.Polls) && !row.Fresh:
@@ -160,7 +160,12 @@ func (c *config) risk(ctx context.Context, conn *pgx.Conn, rows []progress.Row) 
 		if err != nil && !pgsession.IsLockTimeout(err) {
 			return err
 		}
-		if found.Reason != "" {
+		switch {
+		case found.Raise != "" && streaming:
+			return raiseSequence(found.Reason, found.Raise)
+		case found.Raise != "": // raising it now could hide the reuse from a recovery
+			return fmt.Errorf("%s; start the relay, and then raise the sequence with the statement that it logs", found.Reason)
+		case found.Reason != "":
 			return errors.New(found.Reason)
 		}
 	}

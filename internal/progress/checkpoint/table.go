@@ -155,7 +155,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
 	case t.mixed: // the stream is unaffected
-		t.warning = repair.SQL(fmt.Errorf("%s; raise the sequence above the highest position", reset.Reason), t.numbered.RaiseSQL())
+		t.warning = raiseSequence(reset.Reason, t.numbered.RaiseSQL())
 		t.rebase(seen.Last)
 	case reset != nil:
 		t.rewind(reset.Resume)
@@ -273,4 +273,9 @@ func (t *table) open(last int64) cursor.Ranges {
 	open := slices.Clone(t.cursor.Gaps)
 	open.Add(cursor.Range{Lo: t.cursor.Done + 1, Hi: last})
 	return open
+}
+
+// raiseSequence is the advice for positions that are reused under a running stream.
+func raiseSequence(reason, statement string) error {
+	return repair.SQL(fmt.Errorf("%s; raise the sequence above the highest position", reason), statement)
 }
