@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"regexp"
 	"strings"
+	"testing"
 
 	twmb "github.com/twmb/avro"
 
@@ -127,6 +128,22 @@ func (o contentOracle) fieldName(name string) string {
 	return name
 }
 
+// omits reports whether a member may be missing from the record.
+func (o contentOracle) omits(member any) bool {
+	elements, isArray := member.([]any)
+	return member == nil || (isArray && len(elements) == 0 && !o.keepsEmptyArrays)
+}
+
+// fieldHasValue reports whether a member that must arrive gets the same field name as name.
+func (o contentOracle) fieldHasValue(members map[string]any, name string) bool {
+	for other, member := range members {
+		if o.fieldName(other) == o.fieldName(name) && !o.omits(member) {
+			return true
+		}
+	}
+	return false
+}
+
 // find reports the non-null values of want that got does not have at the same path.
 func (o contentOracle) find(path string, want, got any) (err error) {
 	var same bool
@@ -137,6 +154,9 @@ func (o contentOracle) find(path string, want, got any) (err error) {
 		var members map[string]any
 		members, same = got.(map[string]any)
 		for name, member := range want {
+			if o.omits(member) && o.fieldHasValue(want, name) {
+				continue // the field belongs to that other member, which is checked in its turn
+			}
 			err = errors.Join(err, o.find(path+"."+name, member, members[o.fieldName(name)]))
 		}
 	case []any:
@@ -171,4 +191,30 @@ func sameNumber(want json.Number, got any) bool {
 		return okA && okB && a.Cmp(b) == 0
 	}
 	return false
+}
+
+func TestOracleNoticesAValueThatCollidingNamesLose(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		payload          string
+		record           string
+		keepsEmptyArrays bool
+		complete         bool
+	}{
+		{payload: `{"a-b":[],"a.b":1}`, record: `{"a_b":1}`, complete: true},
+		{payload: `{"a-b":[],"a.b":1}`, record: `{"a_b":1}`, keepsEmptyArrays: true},
+		{payload: `{"a-b":[],"a.b":1}`, record: `{}`},
+		{payload: `{"a-b":[2],"a.b":1}`, record: `{"a_b":1}`},
+		{payload: `{"a-b":[],"c":1}`, record: `{"a_b":1,"c":1}`},
+	} {
+		want, payloadErr := decodeJSON([]byte(test.payload))
+		got, recordErr := decodeJSON([]byte(test.record))
+		if err := errors.Join(payloadErr, recordErr); err != nil {
+			t.Fatal(err)
+		}
+		oracle := contentOracle{adjustment: "avro", keepsEmptyArrays: test.keepsEmptyArrays}
+		if err := oracle.find("$", want, got); (err == nil) != test.complete {
+			t.Errorf("%+v: the oracle reports %v", test, err)
+		}
+	}
 }
