@@ -1,6 +1,7 @@
 package health
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,4 +43,25 @@ func TestHeartbeatsAdvanceLastAckButDoNotHideAStall(t *testing.T) {
 			t.Error("ready although no event was acknowledged for a minute")
 		}
 	})
+}
+
+func TestEventsThatWaitBeforeTheQueueEndReadiness(t *testing.T) {
+	t.Parallel()
+	for name, stall := range map[string]func(*Components){
+		"paused pipeline":  func(c *Components) { c.Paused = errors.New("a published table is not listed") },
+		"held transaction": func(c *Components) { c.Source.OldestHeld = time.Now().Add(-time.Hour) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := NewMonitor(NewMetrics(prometheus.NewRegistry(), "slot", DefaultMaxTopics), queue.Limits{}, time.Minute)
+			m.Enter(PhaseStreaming)
+			var c Components
+			c.Source.LastReceived, c.Kafka.Connected = time.Now(), true
+			if status := m.Status(c); !status.Ready {
+				t.Fatalf("a healthy relay is not ready: %s", status.NotReady)
+			}
+			if stall(&c); m.Status(c).Ready {
+				t.Errorf("the relay is ready with a %s", name)
+			}
+		})
+	}
 }

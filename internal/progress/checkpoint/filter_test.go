@@ -90,3 +90,39 @@ func TestFilterSendsEventOfDroppedTableAtSkippedPositionThatWasForgotten(t *test
 		}
 	}
 }
+
+// Polling has read every row that was committed before its last search. A later commit can still fill a gap.
+func TestFilterSendsRowThatFilledAGapAfterTheLastSearch(t *testing.T) {
+	const (
+		table, gap         = 16400, 3
+		searched, switched = pglogrepl.LSN(80), pglogrepl.LSN(100)
+	)
+	row := progress.Row{OID: table, FilterUntil: switched}
+	row.State.Swept = searched
+	row.Done, row.Gaps = 5, cursor.Ranges{{Lo: gap, Hi: gap}}
+	var f filter
+	f.load([]progress.Row{row}, "7001")
+	for _, commit := range []pglogrepl.LSN{searched, switched - 1} {
+		if f.drops(table, gap, commit) {
+			t.Errorf("the row in the gap, committed at %s, is dropped although polling has not read it", commit)
+		}
+		if !f.drops(table, gap+1, commit) {
+			t.Errorf("a polled row, committed at %s, is sent again", commit)
+		}
+	}
+}
+
+// The row from before the reset may be a duplicate, and its key must not end on it.
+func TestFilterSendsEverythingAfterARowOfAnEarlierNumbering(t *testing.T) {
+	const (
+		table           = 16400
+		reset, switched = pglogrepl.LSN(80), pglogrepl.LSN(100)
+	)
+	row := progress.Row{OID: table, FilterUntil: switched}
+	row.Done, row.State.Renumbered = 5, reset
+	var f filter
+	f.load([]progress.Row{row}, "7001")
+	if f.drops(table, 900, reset-1) || f.drops(table, 1, reset+1) {
+		t.Error("the old row or its polled successor is dropped")
+	}
+}

@@ -91,3 +91,22 @@ func TestLedgerBoundsOnlyWhatCannotBeStored(t *testing.T) {
 		}
 	})
 }
+
+// After a crash, the slot must still have every row that the checkpoint lacks.
+func TestSlotWaitsUntilAnAcknowledgedRowIsStored(t *testing.T) {
+	t.Parallel()
+	const commit, acked, limit pglogrepl.LSN = 20, 30, 100
+	l := newLedger(10)
+	l.allow(limit)
+	l.add(streamedRows{commit: commit, table: 1, numbered: true, lo: 1, hi: 1})
+	for _, moment := range []string{"before the write", "during the write", "during its retry"} {
+		if got := l.confirmable(acked); got > commit {
+			t.Fatalf("%s, the slot may be confirmed to %s, past the row at %s", moment, got, commit)
+		}
+		l.take(acked, func(uint32) bool { return true })
+	}
+	l.allow(limit)
+	if got := l.confirmable(acked); got != acked {
+		t.Errorf("after the write, the slot may be confirmed to %s, want %s", got, acked)
+	}
+}
