@@ -134,3 +134,30 @@ func TestRollbackOfAJoiningTenantDoesNotPreventARecovery(t *testing.T) {
 	r.restart()
 	r.must(r.judge().ExactlyOnce())
 }
+
+func TestRowsDeletedBeforeATenantJoinsDoNotPreventARecovery(t *testing.T) {
+	t.Parallel()
+	r := start(t, streaming, []string{"t1"})
+	r.stopAndReleaseSlot()
+	r.create("t2")
+	r.Exec(`ALTER TABLE t2.outbox DISABLE TRIGGER ledger`) // nobody expects this event
+	r.Exec(r.eventSQL("t2") + `; DELETE FROM t2.outbox`)
+	r.Exec(`ALTER TABLE t2.outbox ENABLE TRIGGER ledger`)
+	r.Await(`SELECT pg_stat_get_tuples_deleted('t2.outbox'::regclass) > 0`)
+	r.setUp()
+	r.Exec("BEGIN; " + r.eventSQL("t2") + "; ROLLBACK")
+	r.write("t2")
+	r.DropSlot()
+	r.restart()
+	r.must(r.judge().ExactlyOnce())
+}
+
+func TestSkippedAndTruncatedEventsOfAJoiningTenantStopTheRelay(t *testing.T) {
+	t.Parallel()
+	const exitManualIntervention = 3
+	r := joinStoppedRelay(t)
+	r.write("t2")
+	r.Exec(`TRUNCATE t2.outbox`)
+	slotMoves["advanced"](r)
+	r.Relay(tablesOption, tables).MustEnd(t, exitManualIntervention, "rows were deleted from t2.outbox")
+}
