@@ -59,6 +59,7 @@ func (w *world) resolve(i incident, relay *proctest.Relay) {
 	w.write("postgres")
 	findings := w.databaseProblems()
 	w.requireRemedy("-check", fmt.Sprint(findings), i.remedy)
+	w.requireOneSetupCommand(findings)
 	switch {
 	case i.logs != "":
 		if relay == nil {
@@ -100,6 +101,18 @@ func (w *world) requireRemedy(where, text string, want remedy) {
 	w.t.Helper()
 	if want != byHand && (manualStep.MatchString(text) || strings.Contains(text, " -setup") != (want == bySetup)) {
 		w.t.Errorf("the remedy is %s, but %s says:\n%s", want, where, text)
+	}
+}
+
+func (w *world) requireOneSetupCommand(findings []finding) {
+	commands := map[string]bool{}
+	for _, f := range findings {
+		if command, _, found := strings.Cut(f.Repair, " -setup"); found {
+			commands[command] = true
+		}
+	}
+	if len(commands) > 1 {
+		w.t.Errorf("-check prints different -setup commands: %+v", findings)
 	}
 }
 
