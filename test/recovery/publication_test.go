@@ -17,6 +17,9 @@ import (
 const (
 	dropPublicationSQL   = `DROP PUBLICATION outbox_relay`
 	createPublicationSQL = `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`
+
+	droppedPublicationAdvice = "no longer exists. Until that is repaired, each new event is lost if its writer deletes the row; " +
+		"run outbox-relay with the same options and -setup"
 )
 
 // A slot can never decode the rows that were written while its publication did not exist.
@@ -30,7 +33,7 @@ func TestPublicationDroppedAndRecreated(t *testing.T) {
 			r.Exec(dropPublicationSQL)
 			r.AwaitWrites()
 			r.AwaitDelivery() // by polling
-			r.awaitLog(0, `To create the publication, run:`)
+			r.awaitLog(0, droppedPublicationAdvice)
 			r.Exec(createPublicationSQL)
 		})
 
@@ -47,7 +50,7 @@ func TestRecoveryAdvancesASlotThatWasInUse(t *testing.T) {
 	t.Parallel()
 	r := start(t, deployment.Config{FakeKafka: true})
 	r.Exec(dropPublicationSQL)
-	r.awaitLog(0, `To create the publication, run:`)
+	r.awaitLog(0, droppedPublicationAdvice)
 	release := r.holdSlot()
 	r.AwaitWrites()
 	r.Exec(createPublicationSQL)
