@@ -64,9 +64,9 @@ func (r *liveRun) untilWarm(events int, step func() error) error {
 	return nil
 }
 
-// stoppedFalling reports that neither of the last two steps was a tenth cheaper than all steps before them. One step would
-// not show that, because a compilation makes its own step more expensive.
+// stoppedFalling reports that none of the last four steps was a tenth cheaper than all steps before them. Fewer steps would
+// not show that, because the compiler's own work keeps the cost level for a while.
 func stoppedFalling(costs []time.Duration) bool {
-	earlier := len(costs) - 2
+	earlier := len(costs) - 4
 	return earlier > 0 && slices.Min(costs[earlier:]) >= slices.Min(costs[:earlier])*9/10
 }
