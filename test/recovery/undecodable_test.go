@@ -100,3 +100,35 @@ func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
 		r.requireComplete()
 	})
 }
+
+// PostgreSQL cannot decode a change that was written without the publication, but it can decode the events before it.
+func TestRecoveryKeepsEventsBeforeAnUndecodableChange(t *testing.T) {
+	t.Parallel()
+	for message, test := range map[string]struct{ remove, tables string }{
+		"1 unsent events of a dropped table":      {remove: `DROP SCHEMA billing CASCADE`, tables: "outbox"},
+		"1 unsent events whose rows were deleted": {remove: `DELETE FROM billing.outbox WHERE position = 2`, tables: "outbox, billing.outbox"},
+	} {
+		t.Run(message, func(t *testing.T) {
+			t.Parallel()
+			r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true, Schemas: []string{"public", "billing"}})
+			r.Exec(r.insertBillingSQL())
+			r.relay = r.Relay().Streaming(t)
+			r.Await(`SELECT bool_and(done > 0) FROM outbox_relay`)
+			r.stopRelay()
+			r.Exec(r.insertBillingSQL())
+			r.Exec(dropPublicationSQL + "; " + test.remove)
+			r.writeRow("undecodable", 1)
+			r.Exec(`CREATE PUBLICATION outbox_relay FOR TABLE ` + test.tables + ` WITH (publish = 'insert')`)
+			r.requireStopBeforeRecovery(message)
+
+			// The first procedure sends the slot's events up to that change, and the second one replaces the slot.
+			r.Exec(printed.SQL(t, r.relay.LastError(t)))
+			options := r.printedOptionsOfExit()
+			r.relay = r.Relay(options...)
+			r.relay.MustEnd(t, exitOperator, "the slot cannot decode them")
+			r.Exec(printed.SQL(t, r.relay.LastError(t)))
+			r.relay = r.Relay(append(options, r.printedOptionsOfExit()...)...).Streaming(t)
+			r.requireNewestLast()
+		})
+	}
+}

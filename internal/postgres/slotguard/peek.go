@@ -42,6 +42,8 @@ type Visitor struct {
 
 // Peek passes the messages that wait in a slot to a visitor, up to a WAL position. It reads a temporary copy, so it
 // neither moves the slot nor disturbs its reader, but it needs a free slot. The copy ends with the call or the connection.
+//
+// If the slot has a change from a time without the publication, Peek visits the earlier transactions before it fails.
 func Peek(ctx context.Context, conn *pgx.Conn, slot, publication string, until pglogrepl.LSN, visitor Visitor) error {
 	c := slotCopy{conn: conn, publication: publication, visitor: visitor, maxMessages: maxLimitedMessages}
 	for {
@@ -58,7 +60,7 @@ func Peek(ctx context.Context, conn *pgx.Conn, slot, publication string, until p
 		})
 		switch {
 		case errors.Is(err, errStepTooLarge):
-			c.maxMessages = max(1, c.maxMessages/limitedShrink)
+			c.limited, c.maxMessages = true, max(1, c.maxMessages/limitedShrink)
 		case err != nil:
 			return fmt.Errorf("read a copy of replication slot %q: %w", slot, err)
 		default:
@@ -68,7 +70,7 @@ func Peek(ctx context.Context, conn *pgx.Conn, slot, publication string, until p
 }
 
 // errStepTooLarge asks for a smaller step. The failed one has returned no message, and its error has dropped the copy.
-var errStepTooLarge = errors.New("a step exceeds temp_file_limit")
+var errStepTooLarge = errors.New("a step exceeds temp_file_limit, or reaches a change that cannot be decoded")
 
 // slotCopy is a temporary slot, which reading consumes.
 type slotCopy struct {
@@ -78,16 +80,18 @@ type slotCopy struct {
 	visitor     Visitor
 
 	visited     pglogrepl.LSN // the visitor has received the transactions that committed before it
-	limited     bool          // the server has a temp_file_limit
-	maxMessages int           // of a step under that limit; the server still completes the last transaction
+	limited     bool          // the server has a temp_file_limit, or a step has failed
+	maxMessages int           // of a limited step; the server still completes the last transaction
 }
 
 // create copies a slot, and skips what was read from an earlier copy.
 func (c *slotCopy) create(ctx context.Context, slot string) error {
 	var start pglogrepl.LSN
+	var hasFileLimit bool
 	err := c.conn.QueryRow(ctx, `SELECT slot_name::text, coalesce(lsn, '0/0')::text, pg_catalog.current_setting('temp_file_limit') <> '-1'
 		FROM pg_catalog.pg_copy_logical_replication_slot($1::text::name, ('outbox_relay_peek_' || pg_catalog.pg_backend_pid())::name, true)`,
-		slot).Scan(&c.name, &start, &c.limited)
+		slot).Scan(&c.name, &start, &hasFileLimit)
+	c.limited = c.limited || hasFileLimit
 	if err == nil && start < c.visited {
 		_, err = c.conn.Exec(ctx, `SELECT pg_catalog.pg_replication_slot_advance($1::text::name, $2::text::pg_lsn)`, c.name, c.visited.String())
 	}
@@ -96,7 +100,7 @@ func (c *slotCopy) create(ctx context.Context, slot string) error {
 
 // read visits the transactions that committed before a position.
 func (c *slotCopy) read(ctx context.Context, until pglogrepl.LSN) error {
-	const configurationLimitExceeded = "53400"
+	const configurationLimitExceeded, undefinedObject = "53400", "42704"
 	var previous, restart pglogrepl.LSN
 	for {
 		err := c.conn.QueryRow(ctx, `SELECT coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text
@@ -107,7 +111,7 @@ func (c *slotCopy) read(ctx context.Context, until pglogrepl.LSN) error {
 		}
 		to := min(c.visited+step(restart, cmp.Or(previous, c.visited)), until)
 		err = c.consume(ctx, to)
-		if sqlstate.Is(err, configurationLimitExceeded) && c.maxMessages > 1 {
+		if (sqlstate.Is(err, configurationLimitExceeded) || sqlstate.Is(err, undefinedObject)) && c.maxMessages > 1 {
 			return errStepTooLarge
 		}
 		if err != nil || (to == until && !c.limited) {
