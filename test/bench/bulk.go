@@ -23,7 +23,7 @@ func measureBulkJob(ctx context.Context, l *lab, reps repetitions) (*board, erro
 		contenders:  append([]contender{l.recovering(), batched, l.polling()}, tunedOnly(l.debeziums(latencyConnector, latencyWorker))...),
 		rows:        l.scaled(shape{rows: bulkRows}).rows,
 		repetitions: singleRound, // the differences are large, and a round takes minutes
-		timeout:     jvmTimeout,
+		timeout:     longRunTimeout,
 	}
 	if l.full {
 		plan.repetitions = reps
@@ -34,7 +34,7 @@ func measureBulkJob(ctx context.Context, l *lab, reps repetitions) (*board, erro
 			if c.name == batched.name {
 				r.perTxn = bulkBatch
 			}
-			return r.measure(ctx, r.prepare, r.begin, r.warmWithBursts, r.warmWithWorkload, r.observe, r.readSpill)
+			return r.measure(ctx, r.prepare, r.begin, r.warmUp, r.observe, r.readSpill)
 		})
 	})
 }

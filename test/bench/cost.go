@@ -92,16 +92,6 @@ type costRun struct {
 	workload workload
 }
 
-// jvmWarmUp is short, because a steady workload measures PostgreSQL's CPU and not Debezium's.
-const jvmWarmUp = 10 * time.Second
-
-func (r *costRun) warmUp(ctx context.Context, _ result) error {
-	if !r.contender.reference {
-		return nil
-	}
-	return r.write(ctx, r.rate, rowsIn(jvmWarmUp, r.rate))
-}
-
 // becomeReady starts the contender, and waits until it has left its startup behind.
 func (r *costRun) becomeReady(ctx context.Context, found result) error {
 	started := time.Now()

@@ -70,3 +70,13 @@ func stoppedFalling(costs []time.Duration) bool {
 	earlier := len(costs) - 4
 	return earlier > 0 && slices.Min(costs[earlier:]) >= slices.Min(costs[:earlier])*9/10
 }
+
+// jvmWarmUp is the short warm-up of the workloads that measure PostgreSQL's work, and not Debezium's.
+const jvmWarmUp = 10 * time.Second
+
+func (r *liveRun) warmUp(ctx context.Context, _ result) error {
+	if !r.contender.reference {
+		return nil
+	}
+	return r.write(ctx, r.rate, rowsIn(jvmWarmUp, r.rate))
+}
