@@ -12,6 +12,7 @@ import (
 // the JVM compiles some code again. Each stage lasts until the CPU time per event has stopped falling.
 const (
 	burstEvents  = 100_000
+	fewestBursts = 12 // the cost can stay level for the first eight
 	workloadStep = 5 * time.Second
 	// jvmTimeout is for a run that includes this warm-up.
 	jvmTimeout = 8 * time.Minute
@@ -24,7 +25,7 @@ var burstSQL = fmt.Sprintf(`DO $$BEGIN FOR n IN 1..%d LOOP
 END LOOP; END$$`, burstEvents, payload)
 
 func (r *liveRun) warmWithBursts(ctx context.Context, _ result) error {
-	return r.untilWarm(burstEvents, func() error {
+	return r.untilWarm(fewestBursts, burstEvents, func() error {
 		if err := r.job.db.exec(ctx, burstSQL); err != nil {
 			return err
 		}
@@ -37,16 +38,16 @@ func (r *liveRun) warmWithBursts(ctx context.Context, _ result) error {
 
 func (r *liveRun) warmWithWorkload(ctx context.Context, _ result) error {
 	events := rowsIn(workloadStep, r.rate)
-	return r.untilWarm(events, func() error { return r.write(ctx, r.rate, events) })
+	return r.untilWarm(0, events, func() error { return r.write(ctx, r.rate, events) })
 }
 
 // untilWarm repeats a step that writes so many events. It does nothing for the relay.
-func (r *liveRun) untilWarm(events int, step func() error) error {
+func (r *liveRun) untilWarm(fewestSteps, events int, step func() error) error {
 	if !r.contender.reference {
 		return nil
 	}
 	var costs []time.Duration
-	for !stoppedFalling(costs) {
+	for len(costs) < fewestSteps || !stoppedFalling(costs) {
 		before, err := r.proc.CPU()
 		if err != nil {
 			return err

@@ -23,7 +23,8 @@ func (l *lab) flow(ctx context.Context, rate int, contenders []contender, reps r
 	}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) {
-			return r.measure(ctx, r.begin, r.warmWithBursts, r.warmWithWorkload, r.run, r.crash)
+			// After the warm-up, a restart would include sending its bursts again.
+			return r.measure(ctx, r.begin, r.crash, r.warmWithBursts, r.warmWithWorkload, r.run)
 		})
 	})
 }

@@ -23,7 +23,7 @@ type traffic struct {
 	consumer *kgo.Client
 	epoch    time.Time
 	rows     []row
-	written  int             // the number of the next row; the numbers of one write that was broken off are lost
+	written  int             // the number of the next row
 	arrivals chan struct{}   // has room for one, and one in it when records have arrived
 	consumed chan struct{}   // closed at the end
 	exited   <-chan struct{} // closed when the program that delivers the rows has exited
@@ -147,7 +147,11 @@ func (t *traffic) highestLatency(from int) (highest time.Duration) {
 func (t *traffic) write(ctx context.Context, rate, rows int) error {
 	from := t.written
 	t.written = min(from+rows, len(t.rows))
-	return atRate(ctx, t.dsn, rate, t.written-from, func(ctx context.Context, conn *pgx.Conn, n int) error { return t.commit(ctx, conn, from+n) })
+	err := atRate(ctx, t.dsn, rate, t.written-from, func(ctx context.Context, conn *pgx.Conn, n int) error { return t.commit(ctx, conn, from+n) })
+	for t.written > from && t.rows[t.written-1].sent.Load() == 0 { // ctx ended before these rows
+		t.written--
+	}
+	return err
 }
 
 // atRate runs transactions 0 to count-1 at a rate per second, on as many connections as that needs. It returns nil when ctx ends.
