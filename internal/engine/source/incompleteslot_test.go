@@ -24,6 +24,10 @@ func TestEventThatTheSlotLacksComesFirstOrStopsTheRelay(t *testing.T) {
 		"unpublished table":               {whileStopped: []string{unpublish, insert, publish}},
 		"the table lacks the event too":   {whileStopped: []string{insert, drop, `DELETE FROM outbox`}, stops: true},
 		"only the slot has another event": {whileStopped: []string{unpublish, insert, publish, deleteAtOnce}, stops: true},
+		"only the slot has an event before an undecodable change": {
+			whileStopped: []string{deleteAtOnce, `DROP PUBLICATION outbox`, insert, `CREATE PUBLICATION outbox FOR TABLE outbox`},
+			stops:        true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
