@@ -16,6 +16,9 @@ import (
 // microseconds since 1970.
 const postgresEpoch = 946_684_800_000_000
 
+// protocolTime converts a timestamp of the replication protocol.
+func protocolTime(micros uint64) time.Time { return time.UnixMicro(int64(micros) + postgresEpoch) }
+
 // Decoder turns pgoutput messages (protocol version 1, text format) into calls
 // of a Handler. It works in place on the message, allocates nothing for a row,
 // checks every length, and returns an error, never a panic, for anything that
@@ -128,7 +131,7 @@ func (d *Decoder) dispatch(kind byte, c *cursor, h Handler) error {
 
 func (d *Decoder) beginTransaction(c *cursor, h Handler) error {
 	b := Begin{CommitLSN: pglogrepl.LSN(c.uint64())}
-	b.CommitTime = time.UnixMicro(int64(c.uint64()) + postgresEpoch)
+	b.CommitTime = protocolTime(c.uint64())
 	b.XID = c.uint32()
 	if c.err != nil {
 		return c.err
