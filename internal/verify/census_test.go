@@ -74,3 +74,39 @@ func TestBookmarkStopsBeforeADeadLetterThatTheSnapshotLacks(t *testing.T) {
 		t.Errorf("the next redrive selects %v, want only %s", got, invisible.ID)
 	}
 }
+
+// severalBookmarks has the bookmark of each of a relay's tables.
+type severalBookmarks struct {
+	deadLetterModel
+	bookmarks []string
+}
+
+func (m severalBookmarks) Bookmarks() []string { return m.bookmarks }
+
+func TestBookmarkHidesADeadLetterOnlyIfAllTablesHaveItForThisTopic(t *testing.T) {
+	t.Parallel()
+	m, deletedTopic := newDeadLetterModel(), newDeadLetterModel()
+	deletedTopic.now = m.now.Add(-time.Hour)
+	bookmarkAfterDeadLetter := func(m deadLetterModel) string {
+		m.deadLetter(m.insert(1))
+		_, plan := m.plan(t, oneChunk)
+		return plan.Bookmark()
+	}
+	current, outdated := bookmarkAfterDeadLetter(m), bookmarkAfterDeadLetter(deletedTopic)
+	for name, test := range map[string]struct {
+		bookmarks []string
+		want      int
+	}{
+		"all tables":      {[]string{current, current}, 0},
+		"one table":       {[]string{current, ""}, 1},
+		"recreated topic": {[]string{outdated}, 1},
+	} {
+		redrive, err := verify.NewRedrive(t.Context(), m.config(oneChunk))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan, err := redrive.Plan(t.Context(), severalBookmarks{m, test.bookmarks}); err != nil || plan.DeadLetters != test.want {
+			t.Errorf("%s: got %+v, %v; want %d dead letters", name, plan, err, test.want)
+		}
+	}
+}
