@@ -110,3 +110,16 @@ func TestSlotWaitsUntilAnAcknowledgedRowIsStored(t *testing.T) {
 		t.Errorf("after the write, the slot may be confirmed to %s, want %s", got, acked)
 	}
 }
+
+// A commit record can start exactly where the acknowledged transaction ends.
+func TestCheckpointExcludesTheCommitAtTheAcknowledgedPosition(t *testing.T) {
+	t.Parallel()
+	const table, firstCommit, firstEnd = 1, 20, 30
+	l := newLedger(10)
+	l.add(streamedRows{commit: firstCommit, table: table, numbered: true, lo: 1, hi: 1})
+	l.add(streamedRows{commit: firstEnd, table: table, numbered: true, lo: 2, hi: 2})
+	batches, _ := l.take(firstEnd, func(uint32) bool { return true })
+	if got := batches[table].positions; got.Max() != 1 {
+		t.Errorf("the checkpoint covers %v, want only position 1", got)
+	}
+}

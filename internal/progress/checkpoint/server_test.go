@@ -19,9 +19,9 @@ type server struct {
 	random *rand.Rand
 	// between runs before each statement, so that the application and the stream race with a step.
 	between func()
-	// rejects is the share of transactions that fail, as if they met a lock.
+	// rejects is the share of transactions and queries that fail, as if they met a lock.
 	rejects float64
-	// disconnects makes those transactions lose the connection instead.
+	// disconnects makes those failures lose the connection instead.
 	disconnects, closed bool
 	lostConnections     int
 
@@ -157,6 +157,9 @@ func (s *server) describe(_ context.Context, table uint32) (*cursor.Table, error
 }
 
 func (s *server) check(_ context.Context, t *table) (*cursor.Observation, *cursor.Reset, error) {
+	if err := s.reject(); err != nil {
+		return nil, nil, err
+	}
 	o := s.of(t.numbered)
 	s.clock++
 	seen := &cursor.Observation{Last: o.sequence, Ceiling: o.sequence, Now: cursor.Horizon{Oldest: s.clock, Next: s.clock}}
@@ -179,6 +182,9 @@ func (s *server) activity(context.Context, *cursor.Table) (cursor.Activity, erro
 }
 
 func (s *server) lowestRow(_ context.Context, t *cursor.Table, among cursor.Ranges) (int64, error) {
+	if err := s.reject(); err != nil {
+		return 0, err
+	}
 	if rows := s.of(t).positions(among...); len(rows) > 0 {
 		return rows[0], nil
 	}
@@ -201,6 +207,9 @@ func (s *server) searchUp(_ context.Context, t *cursor.Table, in cursor.Range) (
 }
 
 func (s *server) unused(_ context.Context, t *cursor.Table, in cursor.Range) (unused cursor.Ranges, _ error) {
+	if err := s.reject(); err != nil {
+		return nil, err
+	}
 	unused.Add(in)
 	for _, position := range s.of(t).positions(in) {
 		unused.Remove(position)
