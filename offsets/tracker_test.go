@@ -39,6 +39,13 @@ func TestTracker(t *testing.T) {
 			{"older keepalive", pass(200), 300, 0},
 			{"keepalive again", pass(300), 300, 0},
 		},
+		"a keepalive does not pass an older unacknowledged transaction": {
+			{"begin 1", begin, 100, 0}, {"add", add(1), 100, 1}, {"commit", commit(200), 100, 1},
+			{"begin 2", begin, 100, 1}, {"add", add(1), 100, 2}, {"commit", commit(300), 100, 2},
+			{"ack 2", ack(2, 1), 100, 1},
+			{"keepalive", pass(400), 100, 1},
+			{"ack 1", ack(1, 1), 400, 0},
+		},
 		"A03 later transaction acked first": {
 			{"begin 1", begin, 100, 0},
 			{"add", add(1), 100, 1},
