@@ -61,7 +61,10 @@ func TestReadThatStartsAtAReceiptNotesItsDeadLetters(t *testing.T) {
 	}}
 	var set DeadSet
 	visits := 0
-	err := log.NotingDead(&set).Read(t.Context(), 7, 8, func(int64, []byte) error {
+	err := log.NotingDead(&set).Read(t.Context(), 7, 8, func(offset int64, _ []byte) error {
+		if offset != 7 {
+			t.Errorf("offset %d is outside the range", offset)
+		}
 		visits++
 		return nil
 	})

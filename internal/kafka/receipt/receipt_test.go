@@ -32,6 +32,13 @@ func TestStoredFormatIsStable(t *testing.T) {
 	}
 }
 
+func TestStoredFingerprintOfARowWithNullsIsStable(t *testing.T) {
+	got := testHasher.Sum(&Event{Place: Place{Position: 5}, Table: "outbox", Record: &router.Record{Topic: "orders", Partition: router.ByKey}})
+	if want := "9f8207aee74f16e1255b448a2ac4b7d5"; hex.EncodeToString(got[:]) != want {
+		t.Errorf("got %x, want %s", got, want)
+	}
+}
+
 func TestFingerprintCoversEverythingButWhatChangesOnReplay(t *testing.T) {
 	hasher := NewHasher("cluster", "")
 	original := hasher.Sum(sampleEvent())
@@ -191,6 +198,17 @@ func TestSequenceReadsLittleAfterGracefulShutdown(t *testing.T) {
 	}
 }
 
+// A search for each receipt would stall delivery for a time that grows with the square of the replay.
+func TestSequenceSearchesOnlyForTheStartOfAReplay(t *testing.T) {
+	var h history
+	all := events(0, 100, "a")
+	h.commit(all, 1)
+	requireSent(t, NewSequence(h.log(), testHasher), all, nil)
+	if h.read > 2*len(h.values) {
+		t.Errorf("%d offsets were read in a log of %d", h.read, len(h.values))
+	}
+}
+
 func TestSequenceSkipsNothingAfterMiss(t *testing.T) {
 	var h history
 	all := events(0, 30, "a")
@@ -221,5 +239,79 @@ func TestReadErrorsAreReturned(t *testing.T) {
 	}
 	if _, err := LoadWindow(t.Context(), log, testHasher, 10); !errors.Is(err, failure) {
 		t.Errorf("Window: %v", err)
+	}
+}
+
+func TestNoFailedReadIsTakenForAMissingReceipt(t *testing.T) {
+	var h history
+	all := events(0, 30, "a")
+	h.commit(all, 1)
+	failure := errors.New("unavailable")
+	for failing := 1; ; failing++ {
+		log, reads := h.log(), 0
+		log.Read = func(ctx context.Context, from, to int64, visit func(int64, []byte) error) error {
+			if reads++; reads == failing {
+				return failure
+			}
+			return h.log().Read(ctx, from, to, visit)
+		}
+		sequence := NewSequence(log, testHasher)
+		var err error
+		for i := 0; i < len(all) && err == nil; i++ {
+			_, err = sequence.Match(t.Context(), all[i], testHasher.Sum(all[i]))
+		}
+		if reads < failing {
+			return
+		}
+		if !errors.Is(err, failure) {
+			t.Errorf("read %d failed, but the replay returned %v", failing, err)
+		}
+	}
+}
+
+func TestReceiptWithoutContentStillSkipsItsEventsAfterAnUpgrade(t *testing.T) {
+	var h history
+	all := events(0, 6, "a")
+	h.commit(all[:4], 2)
+	for i, e := range all {
+		e.Content = Fingerprint{1, byte(i)}
+	}
+	requireSent(t, NewSequence(h.log(), testHasher), all, all[4:])
+	requireSent(t, h.window(t, 10), all, all[4:])
+}
+
+func TestContentDependsOnExactlyTheInputsOfItsEvent(t *testing.T) {
+	var digester Digester
+	digest := func(inputs [][]byte) Fingerprint {
+		for _, input := range inputs {
+			digester.Add(input)
+		}
+		return digester.Sum()
+	}
+	all := [][][]byte{{nil}, {{}}, {{1}}, {{2}}, {{1, 2}}, {{1}, {2}}, {{2}, {1}}}
+	for i, first := range all {
+		for j, second := range all {
+			if same := digest(first) == digest(second); same != (i == j) {
+				t.Errorf("%#v and %#v have the same digest: %t", first, second, same)
+			}
+		}
+	}
+}
+
+// A record that exceeds max.request.size would stop the relay at every attempt to commit.
+func TestEveryKindOfRecordFitsItsSizeLimit(t *testing.T) {
+	for size := 100; size < 400; size++ {
+		full := make([]Fingerprint, Capacity(size))
+		values := EncodeDead(full, size)
+		if len(values) != 1 {
+			t.Fatalf("the dead letters of one receipt need %d records of %d bytes", len(values), size)
+		}
+		values = append(values, Receipt{Fingerprints: full}.Encode())
+		values = append(values, EncodeReopenings(slices.Repeat([]*Reopening{{}}, 50), size)...)
+		for _, value := range values {
+			if len(value) > size {
+				t.Fatalf("a record of kind %q has %d bytes, want at most %d", value[0], len(value), size)
+			}
+		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"slices"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/router"
 )
 
 // polledFrom returns the events as polling reads them from a table.
@@ -158,5 +160,107 @@ func TestSequenceReplaysAcrossPolledEvents(t *testing.T) {
 	h.commit(all[60:90], 2)
 	for _, start := range []int{0, 29, 30, 45, 60} {
 		requireSent(t, NewSequence(h.log(), testHasher), all[start:], all[90:])
+	}
+}
+
+func TestPolledRowsShareAReceiptOnlyWithinTheirTable(t *testing.T) {
+	first := PolledPlace("orders", &Origin{}, 1)
+	for table, want := range map[string]bool{"orders": true, "payments": false} {
+		if got := first.SharesReceipt(PolledPlace(table, &Origin{}, 2)); got != want {
+			t.Errorf("a row of orders shares a receipt with one of %s: %t, want %t", table, got, want)
+		}
+	}
+}
+
+func TestSequenceCountsIdenticalPolledEvents(t *testing.T) {
+	var h history
+	all, identical := events(0, 3, "a"), events(1, 2, "a")
+	h.commit(all[:1], 1)
+	h.commit(polledEvents(1, 2), 1)
+	h.commit(all[2:], 1)
+	requireSent(t, NewSequence(h.log(), testHasher), slices.Concat(all[:2], identical), identical)
+}
+
+func TestReceiptsOfAnEarlierTableOfTheSameNameSkipNothing(t *testing.T) {
+	streamed := events(0, 3, "a") // one transaction
+	commit := streamed[0].LSN
+	for name, test := range map[string]struct {
+		committed []*Event
+		origin    Origin
+		sent      int
+	}{
+		"streamed before the table began": {streamed, Origin{FirstLSN: commit + 1}, 3},
+		"streamed when the table began":   {streamed, Origin{FirstLSN: commit}, 0},
+		"polled from another table":       {polledEvents(0, 3), Origin{FirstOID: 7}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var h history
+			h.commit(test.committed, 3)
+			replayed := polledEvents(0, 3)
+			for _, e := range replayed {
+				e.Origin, e.Place = test.origin, PolledPlace(e.Table, &test.origin, e.Position)
+			}
+			requireSent(t, h.window(t, 10), replayed, replayed[:test.sent])
+		})
+	}
+}
+
+func TestMissedEventReopensItsKeyOnlyIfItHasAnOrder(t *testing.T) {
+	for name, test := range map[string]struct {
+		key        []byte
+		partition  int32
+		sharedUpTo uint64
+		sent       int
+	}{
+		"key":                  {key: []byte("k"), partition: router.ByKey, sent: 2},
+		"explicit partition":   {partition: 3, sent: 2},
+		"neither":              {partition: router.ByKey, sent: 1},
+		"last shared position": {key: []byte("k"), partition: router.ByKey, sharedUpTo: 1, sent: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var h history
+			all := polledEvents(0, 2)
+			for _, e := range all {
+				e.Record.Key, e.Record.Partition, e.SharedUpTo = test.key, test.partition, test.sharedUpTo
+			}
+			h.commit(all[1:], 1)
+			requireSent(t, h.window(t, 10), all, all[:test.sent])
+		})
+	}
+}
+
+func TestEventThatChangedAtTheOldestReceiptReopensItsKey(t *testing.T) {
+	var h history
+	all := sameKey(polledEvents(0, 8))
+	h.commit(all, 1)
+	all[0].Record.Value = []byte("changed")
+	requireSent(t, h.window(t, 10), all, all)
+}
+
+func TestAnotherMissedEventReopensItsKeyAgain(t *testing.T) {
+	all := sameKey(polledEvents(0, 16))
+	t.Run("in the same session", func(t *testing.T) {
+		var h history
+		h.commit([]*Event{all[1], all[3]}, 2)
+		replayed := []*Event{all[2], all[0], all[1], all[3]}
+		requireSent(t, h.window(t, 10), replayed, replayed)
+	})
+	t.Run("after a completed repair", func(t *testing.T) {
+		var h history
+		h.commit(all[2:], 1)
+		h.relay(t, 10, []*Event{all[0], all[2], all[3]})
+		requireSent(t, h.window(t, 10), all, all[1:])
+	})
+}
+
+func TestReopeningsOfASessionAreBoundedByTheWindow(t *testing.T) {
+	const size = 2
+	var h history
+	all := polledEvents(0, 6)
+	h.commit(all[4:], 1)
+	w := h.window(t, size)
+	requireSent(t, w, all, all)
+	if len(w.reopened) > size {
+		t.Errorf("a window of %d events holds %d reopened keys", size, len(w.reopened))
 	}
 }
