@@ -57,7 +57,7 @@ func TestProducerWaitsOnlyForTheRestOfLinger(t *testing.T) {
 func startProducer(t *testing.T, q *Queue, cfg kafka.Config, transactional bool) <-chan error {
 	t.Helper()
 	transactions := kafka.Transactions{ID: "relay"}
-	bootstrap, _ := kafkatest.NewFake(t, 1, []string{"events", transactions.ReceiptsTopic()})
+	bootstrap, _ := kafkatest.NewFake(t, 1, []string{"events", "dead", transactions.ReceiptsTopic()})
 	cfg.BootstrapServers = strings.Split(bootstrap, ",")
 	producer, err := kafka.New(cfg, zerolog.Nop(), unobserved{})
 	if err != nil {

@@ -229,3 +229,54 @@ func TestFullQueueOfMixedSizesRarelyAllocates(t *testing.T) {
 		t.Errorf("%v allocations for %d records of 100 bytes to 100 kB", allocations, records)
 	}
 }
+
+func TestEveryPartOfARecordCountsAgainstTheByteLimit(t *testing.T) {
+	t.Parallel()
+	const size, fitting = 10_000, 10
+	large := make([]byte, size)
+	for part, record := range map[string]*router.Record{
+		"key":           {Key: large},
+		"value":         {Value: large},
+		"header value":  {Headers: []router.Header{{Key: "id", Value: large}}},
+		"header name":   {Headers: []router.Header{{Key: string(large)}}},
+		"second header": {Headers: []router.Header{{Key: "id"}, {Key: string(large)}}},
+		"header list":   {Headers: make([]router.Header, size/headerOverhead)},
+	} {
+		_, w := begun(Limits{Records: 100, Bytes: fitting * size})
+		added := 0
+		for added <= fitting && w.TryAdd(Event{Record: record}) {
+			added++
+		}
+		if added > fitting || added < fitting/2 {
+			t.Errorf("the queue admits %d records with a large %s, want almost %d", added, part, fitting)
+		}
+	}
+}
+
+// Readiness depends on the age of the oldest record.
+func TestStatsMissNoRecordOfALongQueue(t *testing.T) {
+	t.Parallel()
+	q, w := begun(defaultLimits)
+	records := fill(w, "t", 1, 2*scanChunk+1)
+	if got := q.Stats().Groups[Group{Topic: "t"}].Records; got != records {
+		t.Errorf("%d of %d records are counted", got, records)
+	}
+}
+
+// A transactional producer splits a source transaction only then, and would otherwise wait for its end forever.
+func TestBoundaryReportsWhenNoMoreRecordsCanArrive(t *testing.T) {
+	t.Parallel()
+	q, w := begun(Limits{Records: 2, Bytes: 1 << 20})
+	wantFull := func(when string, want bool) {
+		t.Helper()
+		if _, _, full := q.Boundary(); full != want {
+			t.Errorf("%s: full is %t, want %t", when, full, want)
+		}
+	}
+	fill(w, "t", 1, 3)
+	wantFull("at the limit", true)
+	q.Acked(take(q, 1))
+	wantFull("after an acknowledgement", false)
+	w.Close()
+	wantFull("at shutdown", true)
+}
