@@ -253,3 +253,20 @@ func TestErrorShowsNoContent(t *testing.T) {
 		t.Errorf("content of the record shows: %s", text)
 	}
 }
+
+// The broker rejects the whole batch without naming a record.
+func TestSearchBlamesOnlyTheRejectedRecordAtEachPlaceOfABatch(t *testing.T) {
+	t.Parallel()
+	const records = 3
+	for _, code := range []*kerr.Error{kerr.InvalidRecord, kerr.MessageTooLarge} {
+		for at := range records {
+			eachWay(t, fmt.Sprintf("%s at %d", code.Message, at), func(t *testing.T, deadLetters bool) {
+				c := newCluster(t, kfake.SeedTopics(1, "a"))
+				src := newSource(messages("a", records, 1)...)
+				bad := src.given[at]
+				c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: code, Count: -1, When: holdsValue(string(bad.Value))})
+				refuses(t, c, deadLetters, src, bad, code.Message)
+			})
+		}
+	}
+}

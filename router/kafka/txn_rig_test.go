@@ -34,10 +34,10 @@ type txnRig struct {
 	window int
 }
 
-func newTxnRig(t *testing.T, window int) *txnRig {
+func newTxnRig(t *testing.T, window int, opts ...kfake.Opt) *txnRig {
 	t.Helper()
 	txn := kafka.Transactions{ID: "relay", Timeout: 2 * deadline}
-	c := newCluster(t, kfake.SeedTopics(1, eventsTopic, txn.ReceiptsTopic()))
+	c := newCluster(t, append(opts, kfake.SeedTopics(1, eventsTopic, txn.ReceiptsTopic()))...)
 	cfg := c.config()
 	cfg.RequestTimeout = deadline
 	return &txnRig{cluster: c, t: t, cfg: cfg, txn: txn, window: window}

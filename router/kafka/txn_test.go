@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -185,4 +186,64 @@ func TestReplayedDeadLetterStaysADeadLetter(t *testing.T) {
 			t.Errorf("topic %s has %d dead letters, want 1", topic, got)
 		}
 	}
+}
+
+func TestDeadLetterOfALaterReceiptStaysADeadLetter(t *testing.T) {
+	t.Parallel()
+	r := newTxnRig(t, polledReplay)
+	r.cfg.MaxRequestSize, r.cfg.DeadLetters.Topic = 4096, "dead"
+	for range 2 {
+		events := outboxRows(1, 2)
+		events[1].Table, events[1].Value = "other", make([]byte, 2*r.cfg.MaxRequestSize) // each table has its own receipt
+		r.deliver(events)
+		if small, large := events[0].DeadLetterReason(), events[1].DeadLetterReason(); small != "" || large == "" {
+			t.Errorf("the dead-letter reasons are %q and %q, want only the second", small, large)
+		}
+	}
+}
+
+func TestReceiptOfAnUnroutableEventDoesNotSkipItOnceItIsRouted(t *testing.T) {
+	t.Parallel()
+	r, unroutable := newTxnRig(t, streamedReplay), outboxRows(1)
+	r.cfg.DeadLetters.Topic, unroutable[0].Refused = "dead", &kafka.Refusal{Topic: eventsTopic, Reason: "UNROUTABLE"}
+	r.deliver(unroutable)
+	r.deliver(outboxRows(1))
+	r.wantCommitted(1)
+}
+
+func TestRecoveryOfABypassedEventEndsItsKeyOnTheNewestEvent(t *testing.T) {
+	t.Parallel()
+	r, recovered := newTxnRig(t, streamedReplay), outboxRows(1, 2)
+	r.deliver(outboxRows(2))
+	r.window, recovered[0].Origin.Bypassed = polledReplay, true
+	r.deliver(recovered)
+	r.wantCommitted(2, 1, 2)
+}
+
+func TestFailedOffsetRequestIsNotTakenForAnEmptyReceiptsTopic(t *testing.T) {
+	t.Parallel()
+	r := newTxnRig(t, streamedReplay)
+	r.deliver(outboxRows(1))
+	r.ControlKey(kmsg.ListOffsets.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		response := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		failed := []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: kerr.UnknownServerError.Code}}
+		response.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: r.txn.ReceiptsTopic(), Partitions: failed}}
+		return response, nil, true
+	})
+	r.deliver(outboxRows(1))
+	r.wantCommitted(1)
+}
+
+// A mirror can write in transactions, and still copy a receipt before its event.
+func TestReceiptOfAnotherClusterSkipsNoEvent(t *testing.T) {
+	t.Parallel()
+	original, r := newTxnRig(t, streamedReplay), newTxnRig(t, streamedReplay, kfake.ClusterID("other"))
+	original.deliver(outboxRows(1))
+	copied := message(r.txn.ReceiptsTopic(), "", 0)
+	copied.Value = bytes.Join(original.committed(copied.Topic), nil)
+	mirror := *r
+	mirror.txn.ID = "mirror"
+	mirror.deliver([]*kafka.Message{copied})
+	r.deliver(outboxRows(1))
+	r.wantCommitted(1)
 }
