@@ -99,3 +99,55 @@ func TestMarks(t *testing.T) {
 		t.Errorf("after the clock was set back: %d", to)
 	}
 }
+
+func TestProofContinuesAtHighTransactionIDs(t *testing.T) {
+	t.Parallel()
+	for _, first := range []proof.XID{1 << 30, 1<<32 - 5, 5 << 32} {
+		var l proof.Ledger
+		round(t, &l, evidence("x", "p"), first, first+1)
+		round(t, &l, evidence("x", "p"), first+10, first+11)
+		if diff := cmp.Diff([]proof.Range{{From: first + 1, To: first + 11, Since: start}}, l.Slots["a"].Ranges); diff != "" {
+			t.Errorf("from transaction %d (-want +got):\n%s", first, diff)
+		}
+	}
+}
+
+// The pruner advises -assume.relayed.before with the time of Since. The passes are at the transactions 10, 20 and 30.
+func TestAdvisedAssumptionCoversTheUnprovenRowsAndNoLaterOnes(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		afterFirstPass func(*proof.Evidence)
+		want           proof.XID
+	}{
+		"no change":                {func(*proof.Evidence) {}, 11},
+		"changed publication":      {func(e *proof.Evidence) { e.Grounds["a"] = "other" }, 21},
+		"attached partition":       {func(e *proof.Evidence) { e.Leaves = map[uint32]proof.Leaf{2: {}} }, 21},
+		"unverifiable publication": {func(e *proof.Evidence) { e.Unverifiable = map[string]bool{"a": true} }, 31},
+	} {
+		var l proof.Ledger
+		e := evidence("x", "p")
+		for _, fresh := range []proof.XID{10, 20, 30} {
+			e.At = e.At.Add(time.Hour)
+			l.Begin(e, fresh)
+			l.Finish(e.Slots, fresh+1, e.At.Add(time.Second), 0)
+			test.afterFirstPass(e)
+		}
+		if got := l.BegunBefore(l.Since()); got != test.want {
+			t.Errorf("%s: the assumption covers the transactions below %d, want %d", name, got, test.want)
+		}
+		if got := l.BegunBefore(start); got != 0 {
+			t.Errorf("%s: a time before the first pass covers the transactions below %d", name, got)
+		}
+	}
+}
+
+func TestAdviceNeedsNoMarkIfTheRelayHasNeverCaughtUp(t *testing.T) {
+	t.Parallel()
+	var l proof.Ledger
+	e := evidence("x", "p")
+	e.Unverifiable = map[string]bool{"a": true}
+	l.Begin(e, 10)
+	if got := l.Since(); !got.Equal(start) {
+		t.Errorf("the advised time is %v, want that of the first pass", got)
+	}
+}

@@ -15,6 +15,7 @@ func TestRowsOfAnUnseenPartition(t *testing.T) {
 		// A subtransaction has a higher ID than the transaction that created the table.
 		subInsert = `SAVEPOINT s; ` + insert + `RELEASE s; `
 	)
+	r := started(t, pgtest.NewDB(t), rangeDDL)
 	for name, tt := range map[string]struct {
 		transactions []string
 		kept         string
@@ -32,14 +33,13 @@ func TestRowsOfAnUnseenPartition(t *testing.T) {
 			`CREATE TABLE high (LIKE outbox) PARTITION BY RANGE (id)`, `CREATE TABLE leaf PARTITION OF high DEFAULT`, insert, attach,
 		}, "102"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := started(t, pgtest.NewDB(t), rangeDDL)
-			for _, sql := range tt.transactions {
-				r.exec(sql)
-			}
-			r.mustPass()
-			r.want(tt.kept)
-		})
+		for _, sql := range tt.transactions {
+			r.exec(sql)
+		}
+		r.mustPass()
+		if got := r.ids(); got != tt.kept {
+			t.Errorf("%s: rows %q are left, want %q", name, got, tt.kept)
+		}
+		r.exec(`DROP TABLE high`)
 	}
 }
