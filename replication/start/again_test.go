@@ -1,6 +1,7 @@
 package start_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -50,5 +51,23 @@ func TestReadAgainAsEverBefore(t *testing.T) {
 	}
 	if len(r.texts) != 2 || r.texts[0] != "2026-01-02" || r.texts[1] != "2026-01-02" {
 		t.Errorf("default and value are %q", r.texts)
+	}
+}
+
+func TestSnapshotFailsIfItsReadFailsAfterSomeRows(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	db.Exec(t, `CREATE TABLE outbox (id int PRIMARY KEY, payload text DEFAULT ''); INSERT INTO outbox SELECT generate_series(1, 200)`)
+	cfg := config(t, db)
+	cfg.Selection.Where = "1 / (id - 100) IS NOT NULL"
+	s, err := start.Again(within(t), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var r rereader
+	err = s.Run(within(t), &r)
+	if rows := len(r.texts) - 1; rows < 1 || err == nil || !strings.Contains(err.Error(), "division by zero") {
+		t.Errorf("got %d rows and the error %v, want some rows and the server's error", rows, err)
 	}
 }
