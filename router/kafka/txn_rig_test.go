@@ -72,6 +72,24 @@ func (r *txnRig) deliver(events []*kafka.Message) {
 	}
 }
 
+// deliverSingly commits each event in its own Kafka transaction, all in one session.
+func (r *txnRig) deliverSingly(events []*kafka.Message) {
+	r.t.Helper()
+	src, given := newSource(events[0]), 1
+	src.onAcked = func([]*kafka.Message) {
+		if given == len(events) {
+			src.close()
+			return
+		}
+		src.give(events[given])
+		given++
+	}
+	err := r.run(src, func() (uint64, uint64, bool) { return uint64(given), uint64(given), false })
+	if acked := len(src.ackedMessages()); err != nil || acked != len(events) {
+		r.t.Fatalf("%d of %d events are acknowledged: %v", acked, len(events), err)
+	}
+}
+
 func (r *txnRig) wantFailure(events []*kafka.Message) {
 	r.t.Helper()
 	if acked, err := r.try(events); err == nil || errors.Is(err, context.DeadlineExceeded) || acked > 0 {

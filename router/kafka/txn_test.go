@@ -247,3 +247,36 @@ func TestReceiptOfAnotherClusterSkipsNoEvent(t *testing.T) {
 	r.deliver(outboxRows(1))
 	r.wantCommitted(1)
 }
+
+func TestKeyIsReopenedInALaterTransactionOfASession(t *testing.T) {
+	t.Parallel()
+	r, events := newTxnRig(t, polledReplay), outboxRows(1, 2)
+	events[0].Key = []byte("other")
+	r.deliver(outboxRows(3))
+	r.deliverSingly(events)
+	r.deliver(outboxRows(2, 3))
+	r.wantCommitted(3, 1, 2, 3)
+}
+
+func TestEachTransactionOfASessionRecordsItsOwnEventsAndDeadLetters(t *testing.T) {
+	t.Parallel()
+	for name, window := range map[string]int{"streamed": streamedReplay, "polled": polledReplay} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newTxnRig(t, window)
+			r.cfg.MaxRequestSize, r.cfg.DeadLetters.Topic = 4096, "dead"
+			for session, deliver := range []func([]*kafka.Message){r.deliverSingly, r.deliver} {
+				events := outboxRows(1, 2, 3)
+				large := events[1]
+				large.Value = make([]byte, 2*r.cfg.MaxRequestSize)
+				deliver(events)
+				for _, m := range events {
+					if reason := m.DeadLetterReason(); (reason != "") != (m == large) {
+						t.Errorf("session %d: event %d has the dead-letter reason %q", session, m.Position, reason)
+					}
+				}
+			}
+			r.wantCommitted(1, 3)
+		})
+	}
+}
