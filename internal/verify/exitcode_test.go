@@ -22,6 +22,11 @@ func TestEachKindOfFindingSetsTheExitCode(t *testing.T) {
 	const clean, faulty, undecidable = 0, 3, 5
 	lose := func(m *model) { m.insert(2) }
 	endOnOlderEvent := func(m *model) { m.deliver(m.rows[0]) }
+	endOnUnselectedEvent := func(m *model) {
+		endOnOlderEvent(m)
+		m.deliver(m.insert(1))
+		m.rows = m.rows[:2]
+	}
 	expire := func(m *model) { m.offsets.Start++ }
 	for name, test := range map[string]struct {
 		change func(*model)
@@ -32,6 +37,8 @@ func TestEachKindOfFindingSetsTheExitCode(t *testing.T) {
 		"missing":                           {change: lose, want: faulty},
 		"other value":                       {change: func(m *model) { m.log[0].Value = []byte("other") }, want: faulty},
 		"stale key":                         {change: endOnOlderEvent, want: faulty},
+		"key ends on an unselected event":   {change: endOnUnselectedEvent, want: clean},
+		"stale after an unselected event":   {change: func(m *model) { endOnUnselectedEvent(m); endOnOlderEvent(m) }, want: faulty},
 		"expired":                           {change: expire, want: undecidable},
 		"expired and missing":               {change: func(m *model) { expire(m); m.insert(1) }, want: faulty},
 		"not confirmed yet":                 {change: func(m *model) { lose(m); m.rows[2].Pending = true }, want: undecidable},
