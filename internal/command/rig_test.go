@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -113,11 +112,11 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// run requires an exit code, and phrases in the command's output or error.
-func (r *rig) run(args string, wantCode int, phrases ...string) {
+// run requires an exit code, and phrases in the command's output or error. It returns those and the log.
+func (r *rig) run(args string, wantCode int, phrases ...string) string {
 	r.t.Helper()
 	ctx := pgtest.Bounded(r.t)
-	var out strings.Builder
+	var out, log strings.Builder
 	stdout := writerFunc(func(p []byte) (int, error) {
 		if hook := r.onPreview; hook != nil && bytes.Contains(p, []byte("Events to resend")) {
 			r.onPreview = nil
@@ -129,7 +128,7 @@ func (r *rig) run(args string, wantCode int, phrases ...string) {
 		"-database.url=" + r.db.DSN, "-bootstrap.servers=" + r.cluster.ListenAddrs()[0], "-slot.name=" + r.db.Name, "-mode=polling",
 		"-table.include.list=public.outbox", "-errors.tolerance=all", "-errors.deadletterqueue.topic.name=" + deadTopic,
 	}
-	err := command.Run(ctx, daemon.Process{Args: append(common, strings.Fields(args)...), Stdout: stdout, Stderr: io.Discard}, "test", r.serve)
+	err := command.Run(ctx, daemon.Process{Args: append(common, strings.Fields(args)...), Stdout: stdout, Stderr: zerolog.SyncWriter(&log)}, "test", r.serve)
 	fmt.Fprintln(&out, "error:", err)
 	if code := daemon.Code(err); code != wantCode {
 		r.t.Fatalf("%s: exit code %d, want %d:\n%s", args, code, wantCode, &out)
@@ -139,6 +138,7 @@ func (r *rig) run(args string, wantCode int, phrases ...string) {
 			r.t.Fatalf("%s: the output lacks %q:\n%s", args, phrase, &out)
 		}
 	}
+	return out.String() + log.String()
 }
 
 // requireOpen checks the ids of the rows that the progress row lists as dead letters.
