@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-// After a crash or a failover, a slot has neither its stamp nor its walsender, and WAL that was not flushed is written anew.
+// After a crash or a failover, a slot has neither its stamp nor its walsender, and WAL that was not flushed is overwritten.
 func TestSlotIsRecognizedOnlyByFlushedWALOfTheSameTimeline(t *testing.T) {
 	t.Parallel()
 	var slot Slot
