@@ -175,3 +175,23 @@ func TestProgressIsNotTrustedAfterAFailedQuery(t *testing.T) {
 		}
 	}
 }
+
+// The pruner would take such a row for a delivered one. An observation examines the positions above 20,000. The skipped
+// range lets one step of the descent examine all the others.
+func TestProgressIsNotTrustedIfAPositionFarBelowADeletedAnchorIsReused(t *testing.T) {
+	t.Parallel()
+	const done = 30_000
+	l := newLeader(t)
+	for position, reused := range map[int]bool{19_001: true, 20_000: true, 20_001: true, done + 1: false} {
+		change := renumbering{sql: continueAfter(position-1) + insertEvents("new", 1) + continueAfter(done+1)}
+		_, row := change.apply(t, l.conn)
+		state, err := row.State.Encode(&cursor.Anchor{Position: done, Rows: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.db.Exec(t, `UPDATE outbox_relay SET outbox = 'events', done = $1, skipped = '{[11,19000]}', state = $2 WHERE name = 'relay'`, done, string(state))
+		if reason, err := store.Verify(t.Context(), l.conn, row.OID); err != nil || (reason != "") != reused {
+			t.Errorf("with a new row at position %d: got %q, %v", position, reason, err)
+		}
+	}
+}
