@@ -96,3 +96,11 @@ func TestInboxNeedsNoSlotOrState(t *testing.T) {
 		r.refused(prune.New(config).Run(r.ctx()), replication.Configuration, "-inbox.column")
 	}
 }
+
+// Both rows are expired, and neither is in the slot.
+func TestAssumptionByColumnReleasesOnlyTheRowsBeforeItsTime(t *testing.T) {
+	t.Parallel()
+	r := started(t, pgtest.NewDB(t), tableDDL+`; INSERT INTO outbox VALUES (1, '2001-01-01'), (2, '2003-01-01')`, byColumn)
+	r.mustPass(byColumn, func(c *prune.Config) { c.AssumeBefore = time.Date(2002, time.January, 1, 0, 0, 0, 0, time.UTC) })
+	r.want("2")
+}

@@ -92,3 +92,19 @@ func TestWarningAboutAnUnlistedRelayHasARemedy(t *testing.T) {
 		})
 	}
 }
+
+// The pruner cannot read the key of the hidden row, whose later events a redrive must repeat.
+func TestDeadLetterThatAPolicyHidesKeepsTheLaterRowsOfItsKey(t *testing.T) {
+	t.Parallel()
+	r := keyedRig(t, "replication")
+	role, asRole := r.role()
+	r.exec(`GRANT SELECT ON outbox_relay, outbox_position_seq TO ` + role)
+	r.exec(`ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY visible ON outbox USING (id <> 1)`)
+	r.writeKeys("a a")
+	r.recordDeadLetters(r.slot, "{[1,2)}")
+	stop := r.follow()
+	err := r.pass(asRole, assumeDelivered)
+	stop()
+	r.want("1 2")
+	r.refused(err, replication.Transient, "dead letters", "row-level security")
+}
