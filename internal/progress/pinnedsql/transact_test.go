@@ -2,6 +2,7 @@ package pinnedsql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,5 +54,20 @@ func TestRowSecurityFailsAReadInsteadOfHidingRows(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "row-level security") {
 			t.Errorf("%s: got %v, want an error about row-level security", kind, err)
 		}
+	}
+}
+
+// Polling would otherwise send the rest of a batch without the row that it could not read.
+func TestErrorOfOneRowFailsTheWholeRead(t *testing.T) {
+	t.Parallel()
+	unreadable := errors.New("unreadable row")
+	read := Statement{SQL: `SELECT generate_series(1, 3)`, Row: func(values [][]byte) error {
+		if string(values[0]) == "2" {
+			return unreadable
+		}
+		return nil
+	}}
+	if err := Transact(t.Context(), pgtest.NewDB(t).Connect(t), read); !errors.Is(err, unreadable) {
+		t.Errorf("got %v, want the row's error", err)
 	}
 }
