@@ -89,3 +89,18 @@ func TestAdviceRetiresATableOnlyOnceAllItsRowsAreDelivered(t *testing.T) {
 		}
 	}
 }
+
+// Its positions were reused, so the progress may cover unsent rows.
+func TestAdviceDoesNotRetireAHaltedTableWithRows(t *testing.T) {
+	t.Parallel()
+	conn := twoOutboxes(t)
+	execute(t, conn, `INSERT INTO payments VALUES (1, 1), (2, 1);
+		UPDATE outbox_relay SET done = 1, owner = 'position 1 was reused', lease_until = 'infinity' WHERE outbox = 'payments'::regclass`)
+	problems := survey(t, conn, "public.orders").Problems
+	if problems == nil {
+		t.Fatal("the table that is no longer listed is not reported")
+	}
+	if execute(t, conn, printed.SQL(t, problems.Error())) != 0 {
+		t.Error("the advice deletes the progress row")
+	}
+}
