@@ -1,0 +1,136 @@
+package progress_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+// slotLoss happens to a relay whose checkpoint covers ten rows, which have different ids and the same aggregate.
+type slotLoss struct {
+	sql       string // runs before the recovery
+	key       string // the column of the record's key
+	suspected bool   // rows may have bypassed the stream
+	locked    bool   // the table is locked when the recovery starts
+}
+
+type recoveryRig struct {
+	t            *testing.T
+	conn, holder *pgx.Conn
+}
+
+func newRecoveryRig(t *testing.T) recoveryRig {
+	t.Helper()
+	db := pgtest.NewDB(t)
+	r := recoveryRig{t: t, conn: db.Connect(t), holder: db.Connect(t)}
+	r.execute(r.conn, progress.CreateSQL(store.Table))
+	return r
+}
+
+func (r recoveryRig) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r recoveryRig) execute(conn *pgx.Conn, sql string) {
+	r.t.Helper()
+	_, err := conn.Exec(r.t.Context(), sql)
+	r.must(err)
+}
+
+func (r recoveryRig) load() []progress.Row {
+	r.t.Helper()
+	rows, err := store.Load(r.t.Context(), r.conn)
+	r.must(err)
+	return rows
+}
+
+// storeCheckpoint replaces the table and its progress row.
+func (r recoveryRig) storeCheckpoint() {
+	r.t.Helper()
+	table, row := renumbering{sql: `ALTER TABLE events ADD aggregateid text DEFAULT 'same'`}.apply(r.t, r.conn)
+	activity, err := table.Activity(r.t.Context(), r.conn)
+	r.must(err)
+	row.State.Activity = activity
+	state, err := row.State.Encode(row.Anchor)
+	r.must(err)
+	r.execute(r.conn, `DELETE FROM outbox_relay;
+		INSERT INTO outbox_relay (name, outbox, mode, fresh, done, start_position, checkpoint_at, state)
+		VALUES ('relay', 'events', 'replication', false, 10, 0, now(), `+replication.Literal(string(state))+`)`)
+}
+
+// recoverFrom returns the progress from which polling would continue.
+func (r recoveryRig) recoverFrom(loss slotLoss) (*progress.Row, error) {
+	r.t.Helper()
+	r.storeCheckpoint()
+	r.execute(r.conn, loss.sql)
+	r.execute(r.holder, `BEGIN`)
+	if loss.locked {
+		r.execute(r.holder, `LOCK events`)
+	}
+	keyed := store
+	keyed.Key = loss.key
+	err := keyed.ToPolling(r.t.Context(), r.conn, r.load(), progress.SlotMissing, func(*progress.Row) bool { return loss.suspected })
+	r.execute(r.holder, `ROLLBACK`)
+	if err != nil {
+		return nil, err
+	}
+	row := &r.load()[0]
+	return row, keyed.Resume(r.t.Context(), r.conn, row)
+}
+
+const fourthRowUnsentSQL = `UPDATE outbox_relay SET gap_lo = '{4}', gap_hi = '{4}';`
+
+func TestRecoveryIsRefusedIfTheTableMayLackUnsentEvents(t *testing.T) {
+	t.Parallel()
+	r, unsent := newRecoveryRig(t), insertEvents("unsent", 2)
+	for name, tt := range map[string]struct{ sql, refusal string }{
+		"rows below the anchor pruned": {sql: unsent + `DELETE FROM events WHERE position < 10`},
+		"only delivered rows deleted":  {sql: deleteAbove(0)},
+		"unsent row deleted":           {unsent + `DELETE FROM events WHERE position <= 11`, "last checkpointed row"},
+		"unsent row in a gap deleted":  {fourthRowUnsentSQL + deleteAbove(0), "last checkpointed row"},
+		"numbering restarted":          {unsent + `TRUNCATE events RESTART IDENTITY`, "positions were reused"},
+		"truncated without an anchor":  {unsent + `TRUNCATE events; UPDATE outbox_relay SET state = state - 'anchor'`, "after the checkpoint"},
+		"stored doubt":                 {`UPDATE outbox_relay SET doubt = 'a row has no position'`, "a row has no position"},
+	} {
+		for _, locked := range []bool{false, true} {
+			_, err := r.recoverFrom(slotLoss{sql: tt.sql, locked: locked})
+			if (err == nil) != (tt.refusal == "") || !strings.Contains(fmt.Sprint(err), tt.refusal) {
+				t.Errorf("%s (locked: %t): got %v, want the refusal %q", name, locked, err, tt.refusal)
+			}
+		}
+	}
+}
+
+// Otherwise, a key would end on the event that the stream has missed.
+func TestRecoveryRepeatsTheEventsThatOvertookAnUnsentRow(t *testing.T) {
+	t.Parallel()
+	r := newRecoveryRig(t)
+	for name, tt := range map[string]struct {
+		loss     slotLoss
+		done     int64
+		bypassed bool
+	}{
+		"later events of other keys":   {slotLoss{key: "id"}, 10, false},
+		"later events of the same key": {slotLoss{key: "aggregateid"}, 3, true},
+		"changed publication":          {slotLoss{key: "id", suspected: true}, 3, true},
+	} {
+		for _, locked := range []bool{false, true} {
+			tt.loss.sql, tt.loss.locked = fourthRowUnsentSQL, locked
+			row, err := r.recoverFrom(tt.loss)
+			r.must(err)
+			if row.Done != tt.done || row.State.Bypassed != tt.bypassed {
+				t.Errorf("%s (locked: %t): polling starts after %d (bypassed: %t), want %d (%t)",
+					name, locked, row.Done, row.State.Bypassed, tt.done, tt.bypassed)
+			}
+		}
+	}
+}
