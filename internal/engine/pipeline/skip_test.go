@@ -50,3 +50,15 @@ func TestSkipSeveralIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestSkipOfABareLSNFailsIfItsTransactionHasSeveralEvents(t *testing.T) {
+	t.Parallel()
+	skip := pipeline.Skip{Place: pipeline.Place{LSN: 700}}
+	f := newFixture(t, pipeline.Origin{}, pipeline.Options{Errors: pipeline.Errors{Skip: skip}})
+	f.lsn = skip.LSN - 1
+	f.begin(t)
+	must(t, f.Insert(f.table, row("1", "order", "k", "T", "{}")))
+	if err := f.Insert(f.table, row("2", "order", "k", "T", "{}")); !pipeline.IsFatal(err) {
+		t.Errorf("got %v for the second event, want a fatal error", err)
+	}
+}
