@@ -24,3 +24,24 @@ func TestLagIgnoresEarlierSessions(t *testing.T) {
 		t.Errorf("in the next session, the lag is %d, want 300", got)
 	}
 }
+
+// Behind a bulk job, the server sends keepalives and the queue is empty, so nothing else ends readiness.
+func TestStatusReportsWALUntilTheStreamHasReceivedIt(t *testing.T) {
+	t.Parallel()
+	const walEnd = 500
+	m, delivery := &Manager{board: new(board)}, new(stuckDelivery)
+	m.board.attach(stalledReader{}, Consumer{Delivery: delivery})
+	for range 2 {
+		m.board.update(func(v *view) {
+			v.slotSample = &start.Sample{Facts: &start.Facts{End: walEnd, Slot: &start.Slot{ConfirmedFlushLSN: 100}}}
+			v.markWAL()
+		})
+	}
+	if m.Status().UnreceivedSince.IsZero() {
+		t.Error("the status omits WAL that two samples have found unreceived")
+	}
+	delivery.received.Store(walEnd)
+	if since := m.Status().UnreceivedSince; !since.IsZero() {
+		t.Errorf("the stream has caught up, but WAL is unreceived since %v", since)
+	}
+}
