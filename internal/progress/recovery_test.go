@@ -1,6 +1,7 @@
 package progress_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -132,5 +133,21 @@ func TestRecoveryRepeatsTheEventsThatOvertookAnUnsentRow(t *testing.T) {
 					name, locked, row.Done, row.State.Bypassed, tt.done, tt.bypassed)
 			}
 		}
+	}
+}
+
+// The checks of a recovery would miss what another relay has stored since, such as a doubt.
+func TestRecoveryDoesNotStartFromAnOutdatedRow(t *testing.T) {
+	t.Parallel()
+	r := newRecoveryRig(t)
+	r.storeCheckpoint()
+	outdated := r.load()
+	r.execute(r.conn, `UPDATE outbox_relay SET version = version + 1, doubt = 'a row has no position'`)
+	err := store.ToPolling(t.Context(), r.conn, outdated, progress.SlotMissing, func(*progress.Row) bool { return false })
+	if !errors.Is(err, progress.ErrModeChanged) {
+		t.Errorf("got %v, want %v", err, progress.ErrModeChanged)
+	}
+	if row := r.load()[0]; row.Mode != string(progress.Streams) || row.Doubt == "" {
+		t.Errorf("the row has changed to the mode %s and the doubt %q", row.Mode, row.Doubt)
 	}
 }
