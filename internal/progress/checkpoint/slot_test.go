@@ -108,3 +108,36 @@ func TestRecoveryIsRefusedWhileTheSlotHasTheOnlyCopyOfAnEvent(t *testing.T) {
 		}
 	}
 }
+
+func TestSlotIsDistrustedIfATableCannotBeComparedWithItsCheckpoint(t *testing.T) {
+	t.Parallel()
+	db, c := checkpointedDB(t)
+	addCheckpointedTable(t, db, "tenant")
+	conn := db.Connect(t)
+	for name, tt := range map[string]struct {
+		moved, untrackable, restored bool
+		want                         progress.RecoveryCause
+	}{
+		"a moved slot and idle tables":          {moved: true},
+		"an untrackable table":                  {untrackable: true},
+		"a moved slot and an untrackable table": {moved: true, untrackable: true, want: progress.SlotRecreated},
+		"a checkpoint from another server":      {restored: true, want: progress.SlotRecreated},
+	} {
+		all := loadCheckpoints(t, c, conn)
+		tracked := all
+		if tt.untrackable {
+			tracked = all[:1]
+		}
+		if tt.restored {
+			all[1].State.Origin.System = "7"
+		}
+		var cause progress.RecoveryCause
+		err := pinnedsql.Pinned(t.Context(), conn, func(ctx context.Context) (err error) {
+			cause, err = c.distrust(ctx, conn, all, tracked, new(start.Slot), tt.moved)
+			return err
+		})
+		if err != nil || cause != tt.want {
+			t.Errorf("%s: got the cause %q and the error %v, want %q", name, cause, err, tt.want)
+		}
+	}
+}
