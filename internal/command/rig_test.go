@@ -46,6 +46,8 @@ type rig struct {
 	pending int // rows that the relay has yet to send
 	// onPreview is called once, when a resend has chosen its rows and has not sent any.
 	onPreview func()
+	// onOvertaken is called each time that a redrive has resent the newer events of overtaken keys.
+	onOvertaken func()
 }
 
 func newRig(t *testing.T) *rig {
@@ -121,6 +123,9 @@ func (r *rig) run(args string, wantCode int, phrases ...string) string {
 		if hook := r.onPreview; hook != nil && bytes.Contains(p, []byte("Events to resend")) {
 			r.onPreview = nil
 			hook()
+		}
+		if r.onOvertaken != nil && bytes.Contains(p, []byte("overtook the resent ones")) {
+			r.onOvertaken()
 		}
 		return out.Write(p)
 	})

@@ -1,0 +1,24 @@
+package command_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
+	"github.com/outbox-relay/outbox-relay/internal/verify"
+)
+
+// The resend that repairs a missing event would compete with the recovery.
+func TestEventOfALostSlotIsMissingOnlyIfRecoveryIsKnownToBeOff(t *testing.T) {
+	t.Parallel()
+	const audit = "-verify=true -mode=replication"
+	r := newRig(t)
+	r.insert("a1", small)
+	r.exec(`UPDATE outbox_relay SET mode = 'replication', fresh = false, checkpoint_at = now()`)
+	r.run(audit, verify.ExitUndecidable, "not confirmed yet")
+	r.run(audit+" -slot.recover=false", daemon.Human)
+
+	// Now only the table's comment could show that recovery is set up.
+	r.exec(`UPDATE outbox_relay SET checkpoint_at = NULL, state = NULL`)
+	r.db.RejectFunctions(t, "^obj_description$")
+	r.run(audit, daemon.Config, "whether slot recovery is set up")
+}
