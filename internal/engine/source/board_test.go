@@ -1,9 +1,12 @@
 package source
 
 import (
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -43,5 +46,23 @@ func TestStatusReportsWALUntilTheStreamHasReceivedIt(t *testing.T) {
 	delivery.received.Store(walEnd)
 	if since := m.Status().UnreceivedSince; !since.IsZero() {
 		t.Errorf("the stream has caught up, but WAL is unreceived since %v", since)
+	}
+}
+
+// The source itself looks healthy then, so nothing else ends readiness.
+func TestStatusReportsUnrelayedTablesUnlessTheSamplePredatesTheSession(t *testing.T) {
+	t.Parallel()
+	problem, opened := errors.New("the outbox is not relayed"), time.Now()
+	for sinceOpen, want := range map[time.Duration]string{time.Second: problem.Error(), -time.Second: ""} {
+		at := opened.Add(sinceOpen)
+		for _, v := range []view{
+			{mode: polling.Streams, openedAt: opened, slotSample: &start.Sample{At: at, Facts: &start.Facts{Slot: new(start.Slot)}, Tables: problem}},
+			{mode: polling.Polls, openedAt: opened, tableSample: &polling.Sample{At: at, Setup: problem}},
+		} {
+			m := &Manager{board: &board{view: v}}
+			if got := m.Status().Catalog.Tables; got != want {
+				t.Errorf("%s, sampled %v after the session began: got %q, want %q", v.mode, sinceOpen, got, want)
+			}
+		}
 	}
 }
