@@ -2,17 +2,34 @@ package pipeline_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// An envelope's schema is named after the first event that a process sees, so a replay can have another value.
 func TestReceiptOfAnEnvelopeDependsOnlyOnItsOwnRow(t *testing.T) {
 	t.Parallel()
+	checkEnvelopeReceipts(t, func(f *fixture, id, aggregateType, eventType, payload string) error {
+		return f.Insert(f.table, row(id, aggregateType, "k", eventType, payload))
+	})
+}
+
+func TestReceiptOfAnEnvelopeDependsOnlyOnItsOwnMessage(t *testing.T) {
+	t.Parallel()
+	checkEnvelopeReceipts(t, func(f *fixture, id, aggregateType, eventType, payload string) error {
+		const content = `{"id": %q, "aggregatetype": %q, "aggregateid": "k", "type": %q, "payload": %q}`
+		return f.Message(replication.Message{Prefix: "outbox", Content: fmt.Appendf(nil, content, id, aggregateType, eventType, payload)})
+	})
+}
+
+// An envelope's schema is named after the first event that a process sees, so a replay can have another value.
+func checkEnvelopeReceipts(t *testing.T, send func(f *fixture, id, aggregateType, eventType, payload string) error) {
+	t.Helper()
 	routing := router.DefaultOptions()
 	routing.TopicPrefix, routing.AdditionalPlacement = "shop", "type:envelope"
 	routing.ValueConverter = schema.Converter{Name: "json", SchemasEnable: true}
@@ -21,8 +38,8 @@ func TestReceiptOfAnEnvelopeDependsOnlyOnItsOwnRow(t *testing.T) {
 		must(t, err)
 		f := newFixtureWithFeed(t, pipeline.Feed{Receipts: true}, options)
 		f.begin(t)
-		must(t, f.Insert(f.table, row("1", firstAggregateType, "k", "T", "{}")))
-		must(t, f.Insert(f.table, row("2", "order", "k", eventType, payload)))
+		must(t, send(f, "1", firstAggregateType, "T", "{}"))
+		must(t, send(f, "2", "order", eventType, payload))
 		m := f.commit(t)[1]
 		return m.Value, receipt.NewHasher("cluster", "").Sum(&receipt.Event{Origin: m.Origin, Record: &m.Record})
 	}

@@ -62,3 +62,32 @@ func TestSkipOfABareLSNFailsIfItsTransactionHasSeveralEvents(t *testing.T) {
 		t.Errorf("got %v for the second event, want a fatal error", err)
 	}
 }
+
+// Ids can repeat across tables, and a position can be that of another event after a mode switch.
+func TestSkipWithAnIDAndAnLSNRequiresBothToMatch(t *testing.T) {
+	t.Parallel()
+	const commit = 700
+	for name, tt := range map[string]struct {
+		place pipeline.Place
+		sent  []string
+	}{
+		"its place":                    {pipeline.Place{LSN: commit, Row: 2}, []string{"a"}},
+		"its transaction":              {pipeline.Place{LSN: commit}, []string{"a"}},
+		"another row":                  {pipeline.Place{LSN: commit, Row: 1}, []string{"a", "b"}},
+		"a row of another transaction": {pipeline.Place{LSN: commit + 1, Row: 2}, []string{"a", "b"}},
+		"another transaction":          {pipeline.Place{LSN: commit + 1}, []string{"a", "b"}},
+	} {
+		f := newFixture(t, pipeline.Origin{}, pipeline.Options{Errors: pipeline.Errors{Skip: pipeline.Skip{Place: tt.place, ID: "b"}}})
+		f.lsn = commit - 1
+		f.begin(t)
+		must(t, f.Insert(f.table, row("a", "order", "k", "T", "{}")))
+		must(t, f.Insert(f.table, row("b", "order", "k", "T", "{}")))
+		var sent []string
+		for _, record := range f.commit(t) {
+			sent = append(sent, strings.Trim(string(record.ID()), `"`))
+		}
+		if !slices.Equal(sent, tt.sent) {
+			t.Errorf("%s: sent %q, want %q", name, sent, tt.sent)
+		}
+	}
+}
