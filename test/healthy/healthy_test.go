@@ -41,6 +41,9 @@ func TestHealthyDeploymentsAreQuiet(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
+			// The lock is held from the end of this function until the deployment's cleanups have run.
+			t.Cleanup(topicDeletion.Unlock)
+			defer topicDeletion.Lock()
 			r := test.history(t)
 			r.requireCheck(test.risks)
 			r.stop()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
@@ -77,9 +78,15 @@ func (r *rig) awaitDeletions() {
 	r.Await(`SELECT pg_stat_get_tuples_deleted('outbox'::regclass) >= 10`)
 }
 
+// topicDeletion keeps a deployment from deleting its topics while another one runs -check, which examines
+// them too and would wait a minute for their settings.
+var topicDeletion sync.RWMutex
+
 // requireCheck requires that -check warns about exactly these risks.
 func (r *rig) requireCheck(risks []risk) {
 	r.t.Helper()
+	topicDeletion.RLock()
+	defer topicDeletion.RUnlock()
 	command := r.Relay("-check", "-check.format", "json")
 	command.MustEnd(r.t, 0)
 	var report struct {
