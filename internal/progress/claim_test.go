@@ -13,6 +13,7 @@ import (
 // claimant is a stream from the server "7", whose slot is held by the process holder.
 type claimant struct {
 	t      *testing.T
+	db     *pgtest.DB
 	conn   *pgx.Conn
 	store  progress.Store
 	holder int32
@@ -21,23 +22,16 @@ type claimant struct {
 func newClaimant(t *testing.T) *claimant {
 	t.Helper()
 	db := pgtest.NewDB(t)
-	c := &claimant{t: t, conn: db.Connect(t), store: store}
+	c := &claimant{t: t, db: db, conn: db.Connect(t), store: store}
 	c.store.Relay, c.store.Recover = db.Name, true
 	c.store.Owner = progress.StreamOwner("claimant", progress.History{SystemID: "7", Timeline: 2})
-	c.execute(progress.CreateSQL(store.Table))
-	c.execute(`CREATE TABLE outbox ();
+	execute(t, c.conn, progress.CreateSQL(store.Table))
+	execute(t, c.conn, `CREATE TABLE outbox ();
 		INSERT INTO outbox_relay (name, outbox, mode, fresh, start_position) VALUES (current_database(), 'outbox', 'replication', false, 0)`)
 	// A session holds its temporary slot, as a walsender does.
-	c.execute(`SELECT pg_create_physical_replication_slot(current_database(), false, true)`)
+	execute(t, c.conn, `SELECT pg_create_physical_replication_slot(current_database(), false, true)`)
 	c.holder = int32(c.conn.PgConn().PID())
 	return c
-}
-
-func (c *claimant) execute(sql string, args ...any) {
-	c.t.Helper()
-	if _, err := c.conn.Exec(c.t.Context(), sql, args...); err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 func (c *claimant) claims(walSender int32, limit pglogrepl.LSN) bool {
@@ -67,7 +61,7 @@ func TestClaimFailsIfAnotherStreamHoldsOrHasMovedTheSlot(t *testing.T) {
 	if c.claims(c.holder+1, pgtest.FarAhead) {
 		t.Error("the rows were claimed while another stream holds the slot")
 	}
-	c.execute(`SELECT pg_drop_replication_slot(current_database())`)
+	execute(t, c.conn, `SELECT pg_drop_replication_slot(current_database())`)
 	if c.claims(c.holder, pgtest.FarAhead) {
 		t.Error("the rows were claimed without a slot")
 	}
@@ -95,7 +89,7 @@ func TestClaimKeepsAHigherLimitOnlyIfItIsFromTheSameWAL(t *testing.T) {
 		"another server":                   {progress.History{SystemID: "71", Timeline: 2}, higher, slot},
 		"beyond the end of the WAL":        {progress.History{SystemID: "7", Timeline: 1}, pgtest.FarAhead, slot},
 	} {
-		c.execute(`UPDATE outbox_relay SET checkpoint_at = now(), owner = $1, slot_seen = $2::text::pg_lsn`,
+		c.db.Exec(t, `UPDATE outbox_relay SET checkpoint_at = now(), owner = $1, slot_seen = $2::text::pg_lsn`,
 			progress.StreamOwner("predecessor", tt.server), tt.stored.String())
 		if !c.claims(c.holder, slot) {
 			t.Fatalf("%s: the rows were not claimed", name)

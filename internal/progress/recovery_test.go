@@ -30,7 +30,7 @@ func newRecoveryRig(t *testing.T) recoveryRig {
 	t.Helper()
 	db := pgtest.NewDB(t)
 	r := recoveryRig{t: t, conn: db.Connect(t), holder: db.Connect(t)}
-	r.execute(r.conn, progress.CreateSQL(store.Table))
+	execute(r.t, r.conn, progress.CreateSQL(store.Table))
 	return r
 }
 
@@ -41,10 +41,11 @@ func (r recoveryRig) must(err error) {
 	}
 }
 
-func (r recoveryRig) execute(conn *pgx.Conn, sql string) {
-	r.t.Helper()
-	_, err := conn.Exec(r.t.Context(), sql)
-	r.must(err)
+func execute(t *testing.T, conn *pgx.Conn, sql string) {
+	t.Helper()
+	if _, err := conn.Exec(t.Context(), sql); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (r recoveryRig) load() []progress.Row {
@@ -63,7 +64,7 @@ func (r recoveryRig) storeCheckpoint() {
 	row.State.Activity = activity
 	state, err := row.State.Encode(row.Anchor)
 	r.must(err)
-	r.execute(r.conn, `DELETE FROM outbox_relay;
+	execute(r.t, r.conn, `DELETE FROM outbox_relay;
 		INSERT INTO outbox_relay (name, outbox, mode, fresh, done, start_position, checkpoint_at, state)
 		VALUES ('relay', 'events', 'replication', false, 10, 0, now(), `+replication.Literal(string(state))+`)`)
 }
@@ -72,15 +73,15 @@ func (r recoveryRig) storeCheckpoint() {
 func (r recoveryRig) recoverFrom(loss slotLoss) (*progress.Row, error) {
 	r.t.Helper()
 	r.storeCheckpoint()
-	r.execute(r.conn, loss.sql)
-	r.execute(r.holder, `BEGIN`)
+	execute(r.t, r.conn, loss.sql)
+	execute(r.t, r.holder, `BEGIN`)
 	if loss.locked {
-		r.execute(r.holder, `LOCK events`)
+		execute(r.t, r.holder, `LOCK events`)
 	}
 	keyed := store
 	keyed.Key = loss.key
 	err := keyed.ToPolling(r.t.Context(), r.conn, r.load(), progress.SlotMissing, func(*progress.Row) bool { return loss.suspected })
-	r.execute(r.holder, `ROLLBACK`)
+	execute(r.t, r.holder, `ROLLBACK`)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func TestRecoveryDoesNotStartFromAnOutdatedRow(t *testing.T) {
 	r := newRecoveryRig(t)
 	r.storeCheckpoint()
 	outdated := r.load()
-	r.execute(r.conn, `UPDATE outbox_relay SET version = version + 1, doubt = 'a row has no position'`)
+	execute(r.t, r.conn, `UPDATE outbox_relay SET version = version + 1, doubt = 'a row has no position'`)
 	err := store.ToPolling(t.Context(), r.conn, outdated, progress.SlotMissing, func(*progress.Row) bool { return false })
 	if !errors.Is(err, progress.ErrModeChanged) {
 		t.Errorf("got %v, want %v", err, progress.ErrModeChanged)

@@ -42,6 +42,15 @@ func loadCheckpoints(t *testing.T, c *config, conn *pgx.Conn) []progress.Row {
 	return rows
 }
 
+func recoveryCause(ctx context.Context, c *config, conn *pgx.Conn, all, tracked []progress.Row, moved bool) (progress.RecoveryCause, error) {
+	var cause progress.RecoveryCause
+	err := pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
+		cause, err = c.distrust(ctx, conn, all, tracked, new(start.Slot), moved)
+		return err
+	})
+	return cause, err
+}
+
 // A stream from that slot would send new events ahead of the skipped ones.
 func TestMovedSlotIsTrustedOnlyIfTheCheckpointCoversEveryEvent(t *testing.T) {
 	t.Parallel()
@@ -52,11 +61,7 @@ func TestMovedSlotIsTrustedOnlyIfTheCheckpointCoversEveryEvent(t *testing.T) {
 	rows := loadCheckpoints(t, c, conn)
 	trusted := func(checkpoint cursor.Cursor) bool {
 		rows[0].Cursor = checkpoint
-		var cause progress.RecoveryCause
-		err := pinnedsql.Pinned(t.Context(), conn, func(ctx context.Context) (err error) {
-			cause, err = c.distrust(ctx, conn, rows, rows, new(start.Slot), true)
-			return err
-		})
+		cause, err := recoveryCause(t.Context(), c, conn, rows, rows, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,11 +136,7 @@ func TestSlotIsDistrustedIfATableCannotBeComparedWithItsCheckpoint(t *testing.T)
 		if tt.restored {
 			all[1].State.Origin.System = "7"
 		}
-		var cause progress.RecoveryCause
-		err := pinnedsql.Pinned(t.Context(), conn, func(ctx context.Context) (err error) {
-			cause, err = c.distrust(ctx, conn, all, tracked, new(start.Slot), tt.moved)
-			return err
-		})
+		cause, err := recoveryCause(t.Context(), c, conn, all, tracked, tt.moved)
 		if err != nil || cause != tt.want {
 			t.Errorf("%s: got the cause %q and the error %v, want %q", name, cause, err, tt.want)
 		}

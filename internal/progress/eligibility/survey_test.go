@@ -65,15 +65,20 @@ func TestTableWhosePositionsMayBeOutOfOrderIsNotReady(t *testing.T) {
 	}
 }
 
-func TestAdviceRetiresATableOnlyOnceAllItsRowsAreDelivered(t *testing.T) {
-	t.Parallel()
-	conn := twoOutboxes(t)
-	execute(t, conn, `INSERT INTO payments VALUES (1), (2), (3)`)
+func adviceToRetirePayments(t *testing.T, conn *pgx.Conn) string {
+	t.Helper()
 	problems := survey(t, conn, "public.orders").Problems
 	if problems == nil {
 		t.Fatal("the table that is no longer listed is not reported")
 	}
-	advice := printed.SQL(t, problems.Error())
+	return printed.SQL(t, problems.Error())
+}
+
+func TestAdviceRetiresATableOnlyOnceAllItsRowsAreDelivered(t *testing.T) {
+	t.Parallel()
+	conn := twoOutboxes(t)
+	execute(t, conn, `INSERT INTO payments VALUES (1), (2), (3)`)
+	advice := adviceToRetirePayments(t, conn)
 	for _, step := range []struct {
 		set     string
 		deleted int64
@@ -96,11 +101,7 @@ func TestAdviceDoesNotRetireAHaltedTableWithRows(t *testing.T) {
 	conn := twoOutboxes(t)
 	execute(t, conn, `INSERT INTO payments VALUES (1, 1), (2, 1);
 		UPDATE outbox_relay SET done = 1, owner = 'position 1 was reused', lease_until = 'infinity' WHERE outbox = 'payments'::regclass`)
-	problems := survey(t, conn, "public.orders").Problems
-	if problems == nil {
-		t.Fatal("the table that is no longer listed is not reported")
-	}
-	if execute(t, conn, printed.SQL(t, problems.Error())) != 0 {
+	if execute(t, conn, adviceToRetirePayments(t, conn)) != 0 {
 		t.Error("the advice deletes the progress row")
 	}
 }
