@@ -152,8 +152,8 @@ func (im *importer) warnUnread(src options.Source, why string) {
 
 // refuseMissing says what decides where the worker does in Connect, and what the usual worker has.
 func (im *importer) refuseMissing(names []string) {
-	im.fail(options.Source{}, "%s: not set, so the connector inherits it from the Kafka Connect worker, whose configuration is missing. "+
-		"The debezium/connect image defaults to JsonConverter with schemas (see KEY_CONVERTER and VALUE_CONVERTER); to match that, add %s=json. "+
+	im.fail(options.Source{}, "%s: not set, so the connector inherits it from the Kafka Connect worker, but no given file sets it for the worker. "+
+		"Strimzi and the debezium/connect image (see its KEY_CONVERTER and VALUE_CONVERTER) default to JsonConverter with schemas; to match that, add %s=json. "+
 		"Otherwise pass the worker's properties or compose file with a second %s. Do not guess: another converter changes the records, and moves keys to other partitions",
 		strings.Join(names, " and "), joinOptions(names, "=json "), repair.Option("config"))
 }
