@@ -114,9 +114,13 @@ func list(b *strings.Builder, what string, names []string) {
 	}
 }
 
+// manualPath matches a reference to the manual in a logged reason. The page shows it as a link.
+var manualPath = regexp.MustCompile(`see docs/([\w/-]+\.md[#\w-]*)`)
+
 // remark is what the documentation says of an option beside its name.
 func remark(o *debezium.Option) string {
 	text := strings.NewReplacer("|", `\|`, "<", "&lt;").Replace(o.Reason)
+	text = manualPath.ReplaceAllString(text, "see [the steps]($1)")
 	switch {
 	case o.Status == debezium.Honored && o.Flag != "" && o.Flag != "-" && o.Scope != debezium.Converter:
 		return strings.TrimSuffix("`-"+o.Flag+"`; "+text, "; ")
