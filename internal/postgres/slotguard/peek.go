@@ -21,7 +21,7 @@ const (
 	// minStep is the WAL that a step reads, in bytes, unless a long transaction makes steps expensive.
 	minStep = 128 << 20
 	// stepGrowth makes a step much longer than the WAL that it must repeat, so that all steps together decode less
-	// than three times the backlog.
+	// than three times the backlog. That does not hold for steps that maxLimitedMessages cuts short.
 	stepGrowth = 16
 	// maxLimitedMessages bounds a step under a temp_file_limit. The length of its WAL cannot do that, because the WAL
 	// holds compressed values and the messages do not.
