@@ -86,3 +86,35 @@ func (l logLines) Write(line []byte) (int, error) {
 	}
 	return len(line), nil
 }
+
+func TestAdviceForAnInvalidOrMissingSchema(t *testing.T) {
+	for _, c := range []struct {
+		code int
+		key  bool
+		want string
+	}{
+		{42201, false, "value.converter.scrub.invalid.names"},
+		{42201, true, "key.converter.scrub.invalid.names"},
+		{40401, false, "permission"},
+	} {
+		var config registry.Config
+		s := newStand(t, func(c *registry.Config) { config = *c })
+		config.AutoRegister = false
+		var err error
+		if s.registry, err = registry.New(&config, &config, zerolog.Nop(), func(string) {}); err != nil {
+			t.Fatal(err)
+		}
+		s.fake.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
+			w.WriteHeader(c.code / 100)
+			fmt.Fprintf(w, `{"error_code":%d,"message":"no"}`, c.code)
+			return true
+		})
+		m := message("a", "x")
+		if c.key {
+			m.Key, m.KeySchema = m.Value, m.ValueSchema
+		}
+		if refused := s.take(t, m)[0].Refused; refused == nil || !strings.Contains(refused.Detail, c.want) {
+			t.Errorf("error code %d: want advice with %q, got %+v", c.code, c.want, refused)
+		}
+	}
+}
