@@ -43,6 +43,7 @@ type table struct {
 	signal    int64
 	entry     progress.Entry
 
+	published  publicationChange
 	activityAt time.Time
 	reusedLog  loglimit.Limiter
 	probe

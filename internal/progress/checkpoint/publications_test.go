@@ -1,0 +1,80 @@
+package checkpoint
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+// stalledRunner keeps the checkpoint of a published outbox. Its stream gets no acknowledgement, so no comparison can
+// conclude that a row is missing.
+func stalledRunner(t *testing.T) (*pgtest.DB, *runner) {
+	t.Helper()
+	db, c, stream := streamedDB(t)
+	db.Exec(t, `CREATE PUBLICATION events FOR TABLE outbox`)
+	tables, err := replication.ParseList("public.outbox")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Recover, c.Tables = true, &replication.Filter{IncludeTables: tables}
+	s, err := Open(t.Context(), c.Config, stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return db, &runner{Session: s, acked: func() pglogrepl.LSN { return storedLimit }, recover: func(context.Context) error { return nil }}
+}
+
+// storedVersionAfterRounds runs three rounds without their pauses, and returns the version of the publications in the progress row.
+func storedVersionAfterRounds(t *testing.T, r *runner) string {
+	t.Helper()
+	const stepsPerRound = 2
+	for range 3 * stepsPerRound {
+		r.roundAt, r.overviewAt, r.surveyedAt = time.Time{}, time.Time{}, time.Time{}
+		if err := r.step(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return loadCheckpoints(t, &r.cfg, r.link.conn)[0].State.Publications
+}
+
+// With the new version, a recovery would suspect no bypass, and would not send the newer events of the row's key again.
+func TestChangedPublicationIsStoredOnlyOnceNoRowCanHaveBypassedIt(t *testing.T) {
+	t.Parallel()
+	const insertSQL = `INSERT INTO outbox DEFAULT VALUES;`
+	for name, test := range map[string]struct {
+		unpublished, afterwards string
+		rejoins, stored         bool
+	}{
+		"no row":                      {stored: true},
+		"a rollback":                  {unpublished: `BEGIN;` + insertSQL + `ROLLBACK`, stored: true},
+		"a row":                       {unpublished: insertSQL},
+		"a row of an open writer":     {unpublished: `BEGIN;` + insertSQL},
+		"a row in a locked table":     {unpublished: insertSQL, afterwards: `BEGIN; LOCK outbox`},
+		"a row in an untracked table": {unpublished: insertSQL, rejoins: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db, r := stalledRunner(t)
+			before := storedVersionAfterRounds(t, r)
+			for _, sql := range []string{
+				`ALTER PUBLICATION events DROP TABLE outbox`, test.unpublished, `ALTER PUBLICATION events ADD TABLE outbox`, test.afterwards,
+			} {
+				if _, err := db.Connect(t).Exec(t.Context(), sql); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if test.rejoins {
+				clear(r.tables)
+			}
+			if after := storedVersionAfterRounds(t, r); before == "" || after == "" || (after != before) != test.stored {
+				t.Errorf("the stored version went from %q to %q; want a change: %t", before, after, test.stored)
+			}
+		})
+	}
+}
