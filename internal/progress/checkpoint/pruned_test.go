@@ -76,3 +76,21 @@ func TestRoundsFindLateRowAmongPrunedRows(t *testing.T) {
 	db.Exec(t, `INSERT INTO outbox VALUES ($1)`, late)
 	runRounds(t, db, vacatedCursor(last), func(outbox *table) bool { return outbox.suspect != nil && outbox.suspect.position == late })
 }
+
+// A recovery would attribute the uncounted deletions to a large rollback, and report it as a loss.
+func TestCheckpointCountsTheDeletionsOfTheRowsThatItFindsPruned(t *testing.T) {
+	t.Parallel()
+	const pruned = 200
+	db := pgtest.CreateDB(t, pgtest.SharedSince(t, 15)) // for pg_stat_force_next_flush
+	db.Exec(t, fmt.Sprintf(`CREATE TABLE outbox (position serial PRIMARY KEY); INSERT INTO outbox SELECT FROM generate_series(0, %d)`, pruned))
+	runRounds(t, db, cursor.Cursor{Done: pruned + 1}, func(outbox *table) bool {
+		if outbox.cursor.Vacated() < pruned {
+			db.Exec(t, fmt.Sprintf(`DELETE FROM outbox WHERE position <= %d; SELECT pg_stat_force_next_flush()`, pruned))
+			return false
+		}
+		if got := outbox.state.Activity.Deleted; got != pruned {
+			t.Errorf("the checkpoint counts %d deletions, want %d", got, pruned)
+		}
+		return true
+	})
+}
