@@ -5,6 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/verify"
+	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 )
 
 // The resend that repairs a missing event would compete with the recovery.
@@ -21,4 +22,17 @@ func TestEventOfALostSlotIsMissingOnlyIfRecoveryIsKnownToBeOff(t *testing.T) {
 	r.exec(`UPDATE outbox_relay SET checkpoint_at = NULL, state = NULL`)
 	r.db.RejectFunctions(t, "^obj_description$")
 	r.run(audit, daemon.Config, "whether slot recovery is set up")
+}
+
+func TestFailedLookupDoesNotMeanThatRecoveryIsOff(t *testing.T) {
+	t.Parallel()
+	const audit, failure = "-verify=true -mode=replication", "whether slot recovery is set up"
+	r := newRig(t)
+	proxy, proxied := faultproxy.Before(t, r.db.DSN)
+	proxy.Refuse(true)
+	r.run(audit+" -database.url="+proxied, daemon.Restart, failure)
+	r.run("-print-ddl -mode=replication -database.url="+proxied, daemon.OK, "CREATE TABLE")
+
+	r.exec(`BEGIN; LOCK outbox_relay`)
+	r.run(audit, daemon.Restart, failure)
 }
