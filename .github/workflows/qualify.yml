@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [versions, race, releases, compat, packaging, brokers, registry, patroni, partitions, timed, soak-release]
+        part: [versions, race, releases, compat, packaging, brokers, registry, patroni, partitions, stuck, timed, soak-release]
         postgresql: ["18"]
         include:
           - { part: race, postgresql: "14" }

@@ -111,6 +111,7 @@ func (r *Relay) Get(t testing.TB, path string) string {
 // Status is the part of /status that tests look at.
 type Status struct {
 	State        string `json:"state"`
+	Mode         string `json:"mode"`
 	Ready        bool   `json:"ready"`
 	ConfirmedLSN string `json:"confirmed_lsn"`
 	Unacked      struct {
