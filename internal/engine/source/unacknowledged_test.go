@@ -2,8 +2,12 @@ package source
 
 import (
 	"context"
+	"errors"
+	"os"
 	"slices"
 	"testing"
+
+	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -14,21 +18,40 @@ func TestFailedSessionLeavesItsUnacknowledgedEventInTheSlot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newStreamRig(t, false)
+			var between pglogrepl.LSN
 			failed := r.read(func(h *stuckHandler) {
-				r.insert(h, "acknowledged")
 				r.insert(h, stuckRow)
-			}).source
-			if err := failed.Salvage(t.Context(), broken); err != nil {
-				t.Logf("salvage: %v", err) // a timeout only causes duplicates
+				between = r.lsn(`SELECT pg_current_wal_insert_lsn()`)
+				r.insert(h, "unacknowledged")
+			})
+			// Kafka acknowledges the first event after the stream has ended, so that it is left for Salvage to confirm.
+			failed.delivery.acked.Store(uint64(between))
+			// Salvage has only a few seconds, which a busy machine can miss. That may cause a duplicate, but no loss.
+			err := failed.source.Salvage(t.Context(), broken)
+			timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+			if err != nil && !timedOut {
+				t.Fatalf("salvage: %v", err)
 			}
-			failed.Close()
+			failed.source.Close()
+			confirmed := r.lsn(`SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = current_database()`)
+			if !timedOut && confirmed != between {
+				t.Errorf("the slot is confirmed to %s, want %s", confirmed, between)
+			}
 			r.read(func(h *stuckHandler) {
-				if rows := r.insert(h, "next"); !slices.Contains(rows, stuckRow) {
+				if rows := r.insert(h, "next"); !slices.Contains(rows, "unacknowledged") {
 					t.Errorf("the next session reads %v, without the unacknowledged event", rows)
 				}
 			})
 		})
 	}
+}
+
+func (r *streamRig) lsn(query string) (lsn pglogrepl.LSN) {
+	r.t.Helper()
+	if err := r.db.Connect(r.t).QueryRow(r.t.Context(), query).Scan(&lsn); err != nil {
+		r.t.Fatal(err)
+	}
+	return lsn
 }
 
 func TestCheckpointOmitsAnUnacknowledgedEvent(t *testing.T) {
