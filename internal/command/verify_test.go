@@ -32,7 +32,16 @@ func TestFailedLookupDoesNotMeanThatRecoveryIsOff(t *testing.T) {
 	proxy.Refuse(true)
 	r.run(audit+" -database.url="+proxied, daemon.Restart, failure)
 	r.run("-print-ddl -mode=replication -database.url="+proxied, daemon.OK, "CREATE TABLE")
+}
 
-	r.exec(`BEGIN; LOCK outbox_relay`)
-	r.run(audit, daemon.Restart, failure)
+func TestAuditWaitsForALockedProgressTableToLearnOfRecovery(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.insert("a1", small)
+	r.exec(`UPDATE outbox_relay SET mode = 'replication', fresh = false, checkpoint_at = now()`)
+	// The lock outlasts the five seconds for which one lookup waits.
+	if _, err := r.db.Connect(t).Exec(t.Context(), `SET idle_in_transaction_session_timeout = '6s'; BEGIN; LOCK outbox_relay`); err != nil {
+		t.Fatal(err)
+	}
+	r.run("-verify=true -mode=replication", verify.ExitUndecidable, "not confirmed yet")
 }
