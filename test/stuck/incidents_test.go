@@ -51,9 +51,10 @@ var outboxRecreated = &incident{name: "outbox recreated", cause: func(r *rig) {
 	r.unpublished.after = r.writer.pause(func() {
 		r.Exec(`CREATE TABLE model (LIKE outbox INCLUDING ALL); DROP TABLE outbox;` + createOutboxSQL("outbox", "model") + `; DROP TABLE model`)
 	})
+	r.awaitLog("written while it was unpublished")
 	r.awaitWrites()
 	r.SetUp()
-	r.awaitLog("searching the replication slot")
+	r.awaitLog("new rows are relayed again")
 }}
 
 // createOutboxSQL includes the trigger that copies the table's events to the deployment's ledger.
