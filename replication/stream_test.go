@@ -30,6 +30,8 @@ func (quiet) WaitingForSlot(string, int32, string) {}
 
 func (quiet) SnapshotBegins(string, pglogrepl.LSN, bool) {}
 
+func (quiet) StandbyBehind(string, string) {}
+
 // collector is a Handler that acknowledges everything at once.
 type collector struct {
 	silent

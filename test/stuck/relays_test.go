@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
@@ -23,11 +25,17 @@ const (
 // startRelay restores the default lease, because a busy machine could let the harness's short one expire.
 func (r *rig) startRelay() *proctest.Relay {
 	r.t.Helper()
-	config := procs.Config{Dir: r.Dir, Args: []string{"-config=outbox.conf", "-bootstrap.servers=" + r.kafka.link.Addr(), "-lease.duration=10s"}}
+	return launchRelay(r.t, r.Deployment, "-config=outbox.conf", "-bootstrap.servers="+r.kafka.link.Addr(), "-lease.duration=10s")
+}
+
+// launchRelay starts the current relay, or that of the commit in -relay.
+func launchRelay(t *testing.T, d *deployment.Deployment, args ...string) *proctest.Relay {
+	t.Helper()
+	config := procs.Config{Dir: d.Dir, Args: args}
 	if *relayCommit != "" {
-		config.Path = release.Relay(r.t, release.Version(*relayCommit))
+		config.Path = release.Relay(t, release.Version(*relayCommit))
 	}
-	return proctest.Launch(r.t, config).Listening(r.t)
+	return proctest.Launch(t, config).Listening(t)
 }
 
 // supervise restarts a relay after the exit that the cell allows. Any other exit fails the test.
