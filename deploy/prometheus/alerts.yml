@@ -98,14 +98,15 @@ groups:
           description: Events committed since the slot's last confirmed position are not in Kafka until recovery completes. Writers that delete their rows lose every event until there is a new slot.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotlost
 
+      # -1 means that there is no limit. Past the limit, the value is negative until a checkpoint invalidates the slot.
       - alert: OutboxRelaySlotInDanger
-        expr: min by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_safe_wal_bytes[3m]) >= 0) < 1073741824
+        expr: min by (cluster, namespace, job, service, database, slot) (last_over_time(outbox_relay_slot_safe_wal_bytes[3m]) != -1) < 1073741824
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: Slot {{ $labels.slot }} will be invalidated after {{ $value | humanize1024 }}B more WAL
-          description: max_slot_wal_keep_size is nearly reached. PostgreSQL will then remove WAL that the relay still needs.
+          summary: Slot {{ $labels.slot }} will be invalidated {{ if gt $value 0.0 }}after {{ $value | humanize1024 }}B more WAL{{ else }}at the next checkpoint{{ end }}
+          description: The slot is close to max_slot_wal_keep_size, or past it. At that limit, PostgreSQL removes WAL that the relay still needs.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
 
       - alert: OutboxRelayWALRetained

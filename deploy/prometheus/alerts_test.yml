@@ -200,8 +200,8 @@ tests:
           - exp_labels: { severity: critical, slot: limited }
             exp_annotations:
               summary: Slot limited will be invalidated after 512MiB more WAL
-              description: max_slot_wal_keep_size is nearly reached. PostgreSQL will then remove WAL that the relay still needs.
-              runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
+              description: &danger The slot is close to max_slot_wal_keep_size, or past it. At that limit, PostgreSQL removes WAL that the relay still needs.
+              runbook_url: &danger_page https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotindanger
       - eval_time: 15m
         alertname: OutboxRelayWALRetained
         exp_alerts:
@@ -219,6 +219,17 @@ tests:
               summary: Slot unlimited is 2GiB of WAL behind
               description: Replication lag has exceeded 1 GiB for 15 minutes.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaybehind
+
+  - name: a slot passes its limit, and no checkpoint has invalidated it yet
+    interval: 1m
+    input_series:
+      - { series: 'outbox_relay_slot_safe_wal_bytes{instance="a", slot="s"}', values: "1048576x4 -33554432x20" }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: OutboxRelaySlotInDanger
+        exp_alerts:
+          - exp_labels: { severity: critical, slot: s }
+            exp_annotations: { summary: Slot s will be invalidated at the next checkpoint, description: *danger, runbook_url: *danger_page }
 
   - name: an event that no broker takes
     interval: 1m
