@@ -53,7 +53,7 @@ var columns = map[section][]metric{
 	scaling:       {combinedCPU, serverCPU, relayCPU, brokerCPU, speed, capacity, memory},
 }
 
-// alsoWithRange are the metrics besides a section's main one for which the README quotes a range.
+// alsoWithRange are the metrics besides a section's main one whose range is printed, because the README quotes them.
 var alsoWithRange = map[section]metric{sustainedRate: memory, busyDatabase: median, latency: share}
 
 func sectionList() string {
