@@ -30,6 +30,15 @@ const (
 	cancelSQL       = `SELECT pg_cancel_backend((` + walsenderPIDSQL + `))`
 )
 
+// awaitFullSocket waits until not even a short message fits. The walsender begins to wait while the kernel is still enlarging
+// the socket's buffer, and it fills the rest whenever a status update wakes it.
+func awaitFullSocket(t *testing.T, db *pgtest.DB) {
+	t.Helper()
+	awaitTrue(t, db, socketFullSQL)
+	awaitTrue(t, db, `SELECT coalesce(reply_time > $1, false) FROM pg_stat_replication WHERE pid = (`+walsenderPIDSQL+`)`, time.Now().Add(time.Second))
+	awaitTrue(t, db, socketFullSQL)
+}
+
 // pausedReader is a stream whose handler waits at the row with id 0, as behind a full queue, until room is closed.
 type pausedReader struct {
 	*observer
@@ -125,7 +134,7 @@ func TestErrorInAFullSocketFreesTheSlotAndFollowsTheRows(t *testing.T) {
 			db := pgtest.CreateDB(t, server)
 			r := startPausedReader(t, db, over.apply(unprivileged(t, db), server))
 			db.Exec(t, `INSERT INTO outbox SELECT n, repeat('x', 50000) FROM generate_series(1, 500) n`)
-			awaitTrue(t, db, socketFullSQL)
+			awaitFullSocket(t, db)
 
 			db.Exec(t, cancelSQL)
 			awaitTrue(t, db, slotInactiveSQL)
@@ -188,7 +197,7 @@ func TestStreamEndsIfAnErrorDoesNotFitTheReadAhead(t *testing.T) {
 	db := pgtest.NewDB(t)
 	r := startPausedReader(t, db, unprivileged(t, db))
 	db.Exec(t, `INSERT INTO outbox VALUES (1, repeat('x', 40 << 20))`)
-	awaitTrue(t, db, socketFullSQL)
+	awaitFullSocket(t, db)
 	db.Exec(t, cancelSQL)
 
 	err := r.awaitEnd()
@@ -212,7 +221,7 @@ func TestLargeRowInAFullSocketKeepsTheStream(t *testing.T) {
 	db := pgtest.NewDB(t)
 	r := startPausedReader(t, db, unprivileged(t, db))
 	db.Exec(t, `INSERT INTO outbox VALUES (1, repeat('x', 40 << 20))`)
-	awaitTrue(t, db, socketFullSQL)
+	awaitFullSocket(t, db)
 
 	// More probes than there are steps in the read-ahead buffer.
 	const probes = 12

@@ -1,6 +1,7 @@
 package stuck_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -28,35 +29,35 @@ const (
 
 var smallQueueOption = fmt.Sprint("max.queue.size=", smallQueue)
 
-// fillSocket commits large events until the walsender on a server has stopped in a write.
+// fillSocket commits large events until the walsender on a server has stopped in a write. A walsender also waits briefly for a
+// relay that reads, and each status update wakes it to try again. So the wait must outlast an update, without progress.
 func fillSocket(t *testing.T, d *deployment.Deployment, server *pgserver.Server) {
 	t.Helper()
-	const (
-		batch      = 50
-		stillPolls = 4 // without progress; a walsender also waits briefly for a relay that reads
-	)
+	const batch = 50
 	writer, watcher := d.Connect(), deployment.DB(server).Connect(t)
-	var written, still int
+	var written int
 	var stoppedAt string
+	var stoppedSince time.Time
 	err := wait.Poll(d.Context(), pollInterval/2, func(ctx context.Context) error {
-		var full bool
+		var waiting bool
 		var sent string
-		err := watcher.QueryRow(ctx, `SELECT coalesce(wait_event ILIKE 'WalSenderWriteData', false), sent_lsn::text
-			FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE pid = `+walsenderSQL).Scan(&full, &sent)
+		var updated time.Time
+		err := watcher.QueryRow(ctx, `SELECT coalesce(wait_event ILIKE 'WalSenderWriteData', false), sent_lsn::text, reply_time
+			FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE pid = `+walsenderSQL).Scan(&waiting, &sent, &updated)
 		if err != nil {
 			return err
 		}
-		if still++; !full || sent != stoppedAt {
-			still, stoppedAt = 0, sent
+		if !waiting || sent != stoppedAt {
+			stoppedAt, stoppedSince = sent, time.Now()
 		}
-		if still == stillPolls {
+		if updated.Sub(stoppedSince) >= time.Second {
 			return nil
 		}
-		if err := writeLargeEvents(ctx, writer, d.AggregateType(healthy), written+1, written+batch); err != nil {
-			return err
+		if !waiting {
+			written += batch
+			err = writeLargeEvents(ctx, writer, d.AggregateType(healthy), written-batch+1, written)
 		}
-		written += batch
-		return fmt.Errorf("the socket is not full after %d events", written)
+		return cmp.Or(err, fmt.Errorf("the socket is not full after %d events", written))
 	})
 	if err != nil {
 		t.Fatal(err)
