@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,7 +52,6 @@ func startPausedReader(t *testing.T, db *pgtest.DB, cfg start.Config) *pausedRea
 	cfg.Silence = 3 * time.Second // probes become frequent after half of it
 	stream := open(t, cfg)
 	r := &pausedReader{observer: observe(stream), t: t, stream: stream, room: make(chan struct{})}
-	r.rows = make(chan string, 1000)
 	r.done = runUntilCleanup(t, stream, r)
 	db.Exec(t, `INSERT INTO outbox VALUES (0)`)
 	r.wantRows(t, r.done, "0")
@@ -133,7 +131,8 @@ func TestErrorInAFullSocketFreesTheSlotAndFollowsTheRows(t *testing.T) {
 			t.Parallel()
 			db := pgtest.CreateDB(t, server)
 			r := startPausedReader(t, db, over.apply(unprivileged(t, db), server))
-			db.Exec(t, `INSERT INTO outbox SELECT n, repeat('x', 50000) FROM generate_series(1, 500) n`)
+			// The walsender stops within the last row, whose rest takes several steps.
+			db.Exec(t, `INSERT INTO outbox VALUES (1, 'small'), (2, 'small'), (3, repeat('x', 12 << 20))`)
 			awaitFullSocket(t, db)
 
 			db.Exec(t, cancelSQL)
@@ -143,14 +142,7 @@ func TestErrorInAFullSocketFreesTheSlotAndFollowsTheRows(t *testing.T) {
 			if err := r.awaitEnd(); replication.Reason(err) != "canceled" {
 				t.Fatalf("the stream ended with %v, want the server's error", err)
 			}
-			if len(r.rows) == 0 {
-				t.Error("the rows before the error were discarded")
-			}
-			for id := 1; len(r.rows) > 0; id++ {
-				if got := <-r.rows; got != strconv.Itoa(id) {
-					t.Fatalf("got row %s, want %d", got, id)
-				}
-			}
+			r.wantRows(t, nil, "1", "2", "3")
 		})
 	}
 }
