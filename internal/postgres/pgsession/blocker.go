@@ -55,7 +55,8 @@ func (b Blocker) String() string {
 	return fmt.Sprintf("backend %d (%s)", b.PID, strings.Join(details, ", "))
 }
 
-// Blockers are the holders of a lock, with the oldest transaction first.
+// Blockers are the holders of a lock, with the oldest transaction first. Those whose age is unknown precede the others,
+// because a session of the caller's own role may only have been queued behind the caller.
 //
 // The functions that return them serve a message about another failure. They return nil if the lock
 // is free by now or the lookup fails. The connection must not be in a transaction.
@@ -138,7 +139,7 @@ func holders(ctx context.Context, conn *pgx.Conn, condition string, args ...any)
 				coalesce(pg_catalog.date_trunc('second', pg_catalog.clock_timestamp() - a.xact_start), '0')
 			FROM (SELECT DISTINCT l.pid FROM pg_catalog.pg_locks l
 				WHERE l.granted AND l.pid IS DISTINCT FROM pg_catalog.pg_backend_pid() AND `+condition+`) held
-			LEFT JOIN pg_catalog.pg_stat_activity a USING (pid) ORDER BY a.xact_start, 1`, args...)
+			LEFT JOIN pg_catalog.pg_stat_activity a USING (pid) ORDER BY a.xact_start NULLS FIRST, 1`, args...)
 		if err == nil {
 			found, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Blocker])
 		}

@@ -203,3 +203,22 @@ func TestBlockersAreNamed(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL hides when another role's transaction began. The role's own session may just have been queued behind the waiter.
+func TestBlockerOfAnotherRoleIsNamedFirst(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	role := "waiter_" + db.Name
+	db.Exec(t, `CREATE TABLE outbox (); CREATE ROLE `+role+` LOGIN; GRANT SELECT ON outbox TO `+role)
+	config, err := pgx.ParseConfig(db.DSN)
+	must(t, err)
+	dsn := strings.Replace(db.DSN, config.User+"@", role+"@", 1)
+	holder, relay, conn := connect(t, db.DSN, "holder"), connect(t, dsn, "relay"), connect(t, dsn, "waiter")
+	for _, session := range []*pgx.Conn{holder, relay} {
+		begin(t, session, pgsession.Tx{Settings: pgsession.Settings{pgsession.IdleInTransaction: "0"}}, `SELECT FROM outbox`)
+	}
+	found := pgsession.TableBlockers(t.Context(), conn, "outbox", pgsession.AccessExclusive)
+	if len(found) != 2 || found[0].Application != "holder" {
+		t.Errorf("blocked by %s", found)
+	}
+}
