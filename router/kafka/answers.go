@@ -146,7 +146,7 @@ func (s *session) settle(p *partition, failure *outcome, now time.Time) {
 		s.refuseBatch(p, codeName(code), detailOf(block))
 		s.schedule(p, now)
 	case misconfigured:
-		s.failed(p, s.cfg.Security.configError(code, "send to topic "+p.topic.name), now)
+		s.failed(p, s.cfg.produceError(code, p.topic.name), now)
 	case outdated:
 		s.failed(p, code, now)
 		s.want(p.topic, now)

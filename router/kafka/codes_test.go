@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -99,4 +100,23 @@ func TestDamageOnTheWayIsRepeated(t *testing.T) {
 	src := newSource(messages("a", 100, 3)...)
 	r.runAll(t, src)
 	checkDeadLetters(t, c, src)
+}
+
+// Event Hubs rejects an unsupported codec with this code.
+func TestUnsupportedMessageFormatNamesCompressionIfItIsOn(t *testing.T) {
+	t.Parallel()
+	for codec, named := range map[string]bool{"none": false, "lz4": true} {
+		c := newCluster(t, kfake.SeedTopics(1, "a"))
+		cfg := c.config()
+		cfg.CompressionType = codec
+		fault := c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: kerr.UnsupportedForMessageFormat, Count: -1})
+		r, src := newRig(t, cfg), newSource(messages("a", 1, 1)...)
+		run := r.start(t, src)
+		r.troubled(t, "UNSUPPORTED_FOR_MESSAGE_FORMAT", "log.message.format.version")
+		if got := r.Status().LastError; strings.Contains(got, "compression.type") != named {
+			t.Errorf("with the codec %s: %s", codec, got)
+		}
+		fault.Remove()
+		run.finish(src)
+	}
 }

@@ -145,6 +145,15 @@ func (s Security) configError(code sarama.KError, doing string) *ConfigError {
 	return &ConfigError{Option: option, Err: err, Refused: code == sarama.ErrSASLAuthenticationFailed}
 }
 
+// produceError is configError for a produce request. Event Hubs rejects a codec with the code for an old message format.
+func (c *Config) produceError(code sarama.KError, topic string) *ConfigError {
+	err := c.Security.configError(code, "send to topic "+topic)
+	if errors.Is(code, sarama.ErrUnsupportedForMessageFormat) && codecs[c.CompressionType] != sarama.CompressionNone {
+		err.Option = "compression.type, or " + err.Option
+	}
+	return err
+}
+
 // explain adds what an operator should look at, where the error alone misleads.
 // Errors that only a change of configuration mends become ConfigErrors.
 func explain(err error, cfg *Config) error {
