@@ -85,12 +85,16 @@ func (im *importer) readChain() bool {
 	case routers > 1:
 		im.fail(s.src, "%d transforms are Event Routers; the relay supports one", routers)
 	case !ok:
-		im.fail(s.src, "no transforms are configured; without %s, the connector sends change events, not outbox events", routerClass)
+		im.fail(s.src, "no transforms are configured; without %s, the connector sends change events. %s", routerClass, withoutRouter)
 	case routers == 0:
-		im.fail(s.src, "no transform is %s, so the connector does not send outbox events; found %s", routerClass, strings.Join(described, ", "))
+		im.fail(s.src, "no transform is %s; found %s. %s", routerClass, strings.Join(described, ", "), withoutRouter)
 	}
 	return routers == 1
 }
+
+// withoutRouter explains why a connector without the Event Router cannot be imported.
+const withoutRouter = "Like that router, the relay sends a payload column and not the whole row, so consumers could get different records. " +
+	"To compare the records and configure the relay by hand, see docs/outbox-table.md"
 
 // readLink reads one transform's class and options.
 func (im *importer) readLink(list setting, alias string) link {
