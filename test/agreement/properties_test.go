@@ -354,7 +354,7 @@ func (w *world) repair(findings []finding) (promised bool) {
 		}
 		done, promised = append(done, f.Repair), false
 		switch {
-		case strings.HasPrefix(f.Repair, "outbox-relay "):
+		case printed.RunsRelay(f.Repair):
 			promised = w.runPrintedSetup(f.Repair)
 		case strings.HasPrefix(f.Repair, "-"):
 			w.args = append(w.args, w.words(f.Repair)...)
@@ -396,7 +396,7 @@ func (w *world) setupCommand() string {
 func (w *world) runPrintedSetup(command string) (promised bool) {
 	out, code := w.run("", "bash", "-c", command)
 	fmt.Fprintf(&w.printed, "%s (exit code %d):\n%s", command, code, out)
-	words := w.words(command)
+	words := w.words(strings.TrimPrefix(command, printed.AsAdministrator))
 	w.args = words[1:slices.Index(words, "-setup")]
 	if isComplete(out, code) {
 		w.verifySetup()

@@ -110,7 +110,7 @@ func TestNeighborsWorkFromTheSetupToTheRemoval(t *testing.T) {
 
 	out := n.run(relay+" -check", 2)
 	requireLines(t, out, `other_readers .*dbz_publication also includes the tables`, `other_readers .*dbz_publication also includes the column position`,
-		`repair: outbox-relay .* -setup`)
+		`repair: OUTBOX_RELAY_SETUP_URL="\$ADMIN_URL" outbox-relay .* -setup`)
 	requireNoLine(t, out, foreignTopic)
 	out = n.run(setup, 0)
 	requireNoLine(t, out, "give it a publication") // which could not decode the changes that the setup has just made

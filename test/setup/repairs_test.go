@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func (r *rig) mustLack(in report, names ...string) {
@@ -24,11 +26,11 @@ func TestEmptyDatabaseHasOneRepair(t *testing.T) {
 			command := r.command + " " + mode
 			var repairs []string
 			for _, f := range r.check(command, 2).Checks {
-				if (f.Level == "error" || strings.HasPrefix(f.Repair, "outbox-relay ")) && !slices.Contains(repairs, f.Repair) {
+				if (f.Level == "error" || printed.RunsRelay(f.Repair)) && !slices.Contains(repairs, f.Repair) {
 					repairs = append(repairs, f.Repair)
 				}
 			}
-			if len(repairs) != 1 || !strings.Contains(repairs[0], " -setup ") {
+			if len(repairs) != 1 || !strings.HasSuffix(repairs[0], " -setup") {
 				t.Fatalf("want only -setup, got %q", repairs)
 			}
 			r.mustShell(repairs[0])

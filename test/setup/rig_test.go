@@ -17,6 +17,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -123,7 +124,7 @@ func (r *rig) repair(in report, name string) {
 	for _, f := range in.Checks {
 		switch {
 		case f.Check != "postgresql."+name:
-		case strings.HasPrefix(f.Repair, "outbox-relay "):
+		case printed.RunsRelay(f.Repair):
 			r.mustShell(f.Repair + ` || [ $? = 2 ]`) // it reports what the later repairs fix
 		default:
 			r.exec(f.Repair)

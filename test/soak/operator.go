@@ -270,7 +270,7 @@ func (r *round) execute(ctx context.Context, repair string) (string, error) {
 	}
 	dsn := r.stand.postgres.DSN(r.name)
 	cmd := exec.CommandContext(ctx, "psql", "-X", "-v", "ON_ERROR_STOP=1", dsn, "-c", repair)
-	if strings.HasPrefix(repair, "outbox-relay ") {
+	if printed.RunsRelay(repair) {
 		cmd = exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", repair)
 		cmd.Env = append(os.Environ(), "PATH="+r.stand.dir+":"+os.Getenv("PATH"), "ADMIN_URL="+dsn)
 	}

@@ -110,4 +110,5 @@ func RunSetupWithSameOptions() string {
 }
 
 // SetupURL names the administrator's connection string, which outboxrelay.Setup takes as an argument.
-func SetupURL() string { return Either("-setup.url", "adminURL") }
+// For a binary, it names the variable, because the flag would show the password in the process list.
+func SetupURL() string { return Either("OUTBOX_RELAY_SETUP_URL", "adminURL") }

@@ -37,7 +37,15 @@ var syntaxes = []struct {
 	{StartOptions, regexp.MustCompile(`^-[a-z]`)},
 	{MapEntries, regexp.MustCompile(`^"[a-z.]+": "`)},
 	{ConfigLine, regexp.MustCompile(`^[a-z.]+=`)},
-	{Shell, regexp.MustCompile(`^(outbox-relay|outbox-pruner|kafka-[a-z]+\.sh) -`)},
+	{Shell, regexp.MustCompile(`^(` + regexp.QuoteMeta(AsAdministrator) + `)?(outbox-relay|outbox-pruner|kafka-[a-z]+\.sh) -`)},
+}
+
+// AsAdministrator precedes a command that needs the administrator's connection string.
+const AsAdministrator = `OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" `
+
+// RunsRelay reports whether a repair is a shell command that runs the relay's binary.
+func RunsRelay(repair string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(repair, AsAdministrator), "outbox-relay ")
 }
 
 // Command is a line for the operator to copy.
