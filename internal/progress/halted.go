@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func (s Store) ReusedPositions(t *cursor.Table, row *Row, reason string) error {
@@ -23,8 +26,8 @@ func (s Store) ReusedPositions(t *cursor.Table, row *Row, reason string) error {
 	return procedure.Problem()
 }
 
-// CheckHalted returns an error with the repair of each halted table. With predict, that includes the
-// tables that a relay would halt.
+// CheckHalted returns an error with the repair of each polled table that is halted. With predict, that includes the
+// tables that a relay would halt. FindObstacle reports the halt of a streamed table.
 func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) error {
 	if !predict {
 		var halted bool
@@ -43,7 +46,7 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 	}
 	var repairs []error
 	for _, row := range rows {
-		if row.Dropped || row.Halted == "" && (!predict || row.Mode != string(Polls)) {
+		if row.Dropped || row.Mode != string(Polls) || (row.Halted == "" && !predict) {
 			continue
 		}
 		// One transaction per table bounds the locks.
@@ -52,15 +55,13 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 			if err != nil {
 				return err
 			}
+			if err := s.Resume(ctx, conn, &row); err != nil {
+				return err
+			}
 			if row.Halted == "" {
-				if err := s.Resume(ctx, conn, &row); err != nil {
+				if row.Halted, err = row.reuse(ctx, conn, t); err != nil || row.Halted == "" {
 					return err
 				}
-				_, reset, err := row.Check(ctx, conn, t)
-				if err != nil || reset == nil || !reset.Mixed {
-					return err
-				}
-				row.Halted = reset.Reason
 			}
 			repairs = append(repairs, s.ReusedPositions(t, &row, row.Halted))
 			return nil
@@ -77,5 +78,68 @@ func (s Store) CheckHalted(ctx context.Context, conn *pgx.Conn, predict bool) er
 
 // Halt keeps every relay and the pruner away from a table until an operator repairs it.
 func (s Store) Halt(ctx context.Context, conn *pgx.Conn, row *StoredRow, reason string) error {
-	return s.setAll(ctx, conn, []*StoredRow{row}, `owner = $5, lease_until = 'infinity'`, reason)
+	return s.setAll(ctx, conn, []*StoredRow{row}, haltSQL, reason)
+}
+
+// haltSQL stores Row.Halted, whose text is $5.
+const haltSQL = `owner = $5, lease_until = 'infinity'`
+
+// StoreRefusal takes the error of a recovery. If that is a refusal, it halts each table that needs Repair. Otherwise raising
+// the sequence would remove the evidence, and the next recovery would skip the rows with reused positions.
+//
+// It reports whether it has halted a table, and only logs a failure, because the caller must still exit with the refusal.
+// It must not run in a transaction.
+func (s Store) StoreRefusal(ctx context.Context, conn *pgx.Conn, rows []Row, refusal error, log zerolog.Logger) (halted bool) {
+	if refusal == nil || replication.ClassOf(refusal) != replication.Human {
+		return false
+	}
+	for _, row := range rows {
+		if row.Halted != "" || !row.HasCheckpoint() {
+			continue
+		}
+		var stored bool
+		err := pinnedsql.OnTable(ctx, conn, func(ctx context.Context) error {
+			t, err := cursor.Describe(ctx, conn, s.Position, row.OID)
+			if err != nil {
+				return err
+			}
+			reason, err := row.reuse(ctx, conn, t)
+			if err == nil && reason != "" {
+				stored, err = s.haltCheckpoint(ctx, conn, &row, reason)
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, pgx.ErrNoRows) { // FindObstacle reports a table that has lost its sequence
+			log.Warn().Err(err).Uint32("oid", row.OID).Msg("cannot record whether the table reuses positions; do not raise its sequence by hand")
+		}
+		halted = halted || (stored && err == nil)
+	}
+	return halted
+}
+
+// reuse returns why a table needs Repair, or "" if it does not.
+func (row *Row) reuse(ctx context.Context, conn *pgx.Conn, t *cursor.Table) (reason string, _ error) {
+	_, reset, err := row.Check(ctx, conn, t)
+	if err != nil || reset == nil || !reset.Mixed {
+		return "", err
+	}
+	return reset.Reason, nil
+}
+
+// haltCheckpoint is Halt for a row that this process need not own. It stores nothing if the row has changed since it was loaded.
+//
+// The slot's limit depends on the row's owner (see LoadSlotRecord), and must stay the same. Otherwise a relay without
+// slot recovery, or an earlier release, would accept a moved slot.
+func (s Store) haltCheckpoint(ctx context.Context, conn *pgx.Conn, row *Row, reason string) (stored bool, _ error) {
+	owner := reason
+	if _, history, found := strings.Cut(row.Owner, historyMarker); found || row.Owner == "" {
+		owner += historyMarker + history
+	}
+	tag, err := conn.Exec(ctx, s.fill(`UPDATE $progress SET `+haltSQL+`, version = version + 1,
+			slot_seen = CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END
+		WHERE name = $1 AND outbox = $2::oid AND mode = $3 AND version = $4`), s.Relay, row.OID, row.Mode, row.Version, owner)
+	if err != nil {
+		return false, fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return tag.RowsAffected() > 0, nil
 }

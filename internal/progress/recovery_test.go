@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 // slotLoss happens to a relay whose checkpoint covers ten rows, which have different ids and the same aggregate.
@@ -150,5 +152,85 @@ func TestRecoveryDoesNotStartFromAnOutdatedRow(t *testing.T) {
 	}
 	if row := r.load()[0]; row.Mode != string(progress.Streams) || row.Doubt == "" {
 		t.Errorf("the row has changed to the mode %s and the doubt %q", row.Mode, row.Doubt)
+	}
+}
+
+// refuse tries a recovery as a relay does, and returns its error.
+func (r recoveryRig) refuse() error {
+	r.t.Helper()
+	rows := r.load()
+	err := store.ToPolling(r.t.Context(), r.conn, rows, progress.SlotMissing, func(*progress.Row) bool { return false })
+	store.StoreRefusal(r.t.Context(), r.conn, rows, err, zerolog.Nop())
+	return err
+}
+
+func TestRefusalForReusedPositionsOutlastsARaisedSequence(t *testing.T) {
+	t.Parallel()
+	r := newRecoveryRig(t)
+	for name, sql := range map[string]string{
+		"sequence set back":    continueAfter(5),
+		"with a stored doubt":  continueAfter(5) + `UPDATE outbox_relay SET doubt = 'a row has no position'`,
+		"newest rows replaced": deleteAbove(7) + continueAfter(7) + insertEvents("new", 2),
+	} {
+		r.storeCheckpoint()
+		execute(t, r.conn, sql)
+		first := r.refuse()
+		execute(t, r.conn, continueAfter(20))
+		second := r.refuse()
+		if first == nil || second == nil || replication.ClassOf(second) != replication.Human {
+			t.Fatalf("%s: got %v, and after the sequence was raised %v", name, first, second)
+		}
+		// Accepting another obstacle must not end the halt. Only the repair does.
+		execute(t, r.conn, printed.SQL(t, second.Error()))
+		if row := r.load()[0]; (row.Halted != "") != (name == "with a stored doubt") {
+			t.Errorf("%s: after the printed statement, the halt is %q", name, row.Halted)
+		}
+	}
+}
+
+func TestHaltIsStoredOnlyForARefusalOfTheCurrentRow(t *testing.T) {
+	t.Parallel()
+	r := newRecoveryRig(t)
+	refusal := replication.Human.Problem("slot_missing", "refused")
+	for name, tt := range map[string]struct {
+		sql    string
+		locked bool
+		err    error
+	}{
+		"no refusal":       {sql: continueAfter(5), err: progress.ErrModeChanged},
+		"another obstacle": {sql: deleteAbove(0), err: refusal},
+		"outdated row":     {sql: continueAfter(5) + `UPDATE outbox_relay SET version = version + 1`, err: refusal},
+		"failed check":     {sql: continueAfter(5), locked: true, err: refusal},
+	} {
+		r.storeCheckpoint()
+		rows := r.load()
+		execute(t, r.conn, tt.sql)
+		execute(t, r.holder, `BEGIN`)
+		if tt.locked {
+			execute(t, r.holder, `LOCK events`)
+		}
+		halted := store.StoreRefusal(t.Context(), r.conn, rows, tt.err, zerolog.Nop())
+		execute(t, r.holder, `ROLLBACK`)
+		if halted || r.load()[0].Halted != "" {
+			t.Errorf("%s: the table is halted", name)
+		}
+	}
+}
+
+func TestHaltKeepsTheLimitOfTheSlot(t *testing.T) {
+	t.Parallel()
+	r := newRecoveryRig(t)
+	for _, owner := range []string{progress.StreamOwner("relay", progress.History{SystemID: "1", Timeline: 2}), "an earlier release", ""} {
+		r.storeCheckpoint()
+		execute(t, r.conn, continueAfter(5)+`UPDATE outbox_relay SET slot_seen = '0/20', filter_until = '0/10',
+			owner = nullif(`+replication.Literal(owner)+`, '')`)
+		before, err := store.LoadSlotRecord(t.Context(), r.conn)
+		r.must(err)
+		refusal := r.refuse()
+		after, err := store.LoadSlotRecord(t.Context(), r.conn)
+		r.must(err)
+		if halt := r.load()[0].Halted; after != before || halt == "" || !strings.Contains(fmt.Sprint(refusal), halt) {
+			t.Errorf("owner %q: the halt %q has changed the record from %+v to %+v", owner, halt, before, after)
+		}
 	}
 }

@@ -129,7 +129,7 @@ func (s Store) ReadFailover(ctx context.Context, conn *pgx.Conn, r *SlotRecord, 
 		return nil
 	}
 	err := briefly.Run(ctx, conn, func(ctx context.Context) error {
-		return conn.QueryRow(ctx, `SELECT coalesce(CASE WHEN max(lease_until) + $1::interval > pg_last_xact_replay_timestamp()
+		return conn.QueryRow(ctx, `SELECT coalesce(CASE WHEN max(nullif(lease_until, 'infinity')) + $1::interval > pg_last_xact_replay_timestamp()
 			THEN pg_last_wal_replay_lsn() END, '0/0')::text FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), runningWithin).Scan(&r.replayEnd)
 	})
 	if err == nil {

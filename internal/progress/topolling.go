@@ -18,8 +18,10 @@ import (
 // still wait in the slot, and for one that streaming without -slot.recover has left behind.
 func (row *Row) HasCheckpoint() bool { return !row.Fresh && row.Start != nil }
 
+// toPollingSQL keeps a halt, because an operator who accepts another obstacle has not repaired the reused positions.
 const toPollingSQL = `UPDATE $progress SET mode = 'polling', filter_until = NULL, slot_seen = NULL, doubt = NULL, ` +
-	`owner = NULL, lease_until = '-infinity', version = version + 1 WHERE mode = 'replication' AND name = `
+	`owner = CASE lease_until WHEN 'infinity' THEN owner END, ` +
+	`lease_until = CASE lease_until WHEN 'infinity' THEN lease_until ELSE '-infinity' END, version = version + 1 WHERE mode = 'replication' AND name = `
 
 // lockTimeout bounds the wait for a progress row, so that the log can name the backend that locks it.
 const lockTimeout = 2 * time.Second

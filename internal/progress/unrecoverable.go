@@ -35,7 +35,11 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 		procedure = recoverByPolling(repair.Run(sendRemaining, s.acceptAllSQL()))
 	}
 	procedure.Cause = replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events", s.Relay, causeText[cause])
-	procedure.Details = append([]string{"Reason: " + found.Reason}, procedure.Details...)
+	details := []string{"Reason: " + found.Reason}
+	if found.Repair != "" {
+		details = append(details, "Raising the sequence by hand hides the rows with reused positions, and does not send them")
+	}
+	procedure.Details = append(details, procedure.Details...)
 	procedure.Link = incompleteRecoveryGuide
 	return procedure.Problem()
 }

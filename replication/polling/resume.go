@@ -19,6 +19,8 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	}
 	if row.State.Unchecked != nil {
 		if err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) error { return s.store.Resume(ctx, s.conn, row) }); err != nil {
+			row.Version, row.Owner = o.stored.Version, s.store.Owner // the lease was acquired after the row was loaded
+			s.store.StoreRefusal(ctx, s.conn, []progress.Row{*row}, err, o.log)
 			return err
 		}
 	}

@@ -37,6 +37,7 @@ func Recover(ctx context.Context, shared progress.Config) (cause progress.Recove
 		}
 		switched, err := cfg.switchToPolling(ctx, conn, rows, unusable)
 		if err != nil {
+			cfg.store().StoreRefusal(ctx, conn, rows, err, cfg.Log)
 			return err
 		}
 		if switched {
@@ -109,11 +110,15 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 		return err
 	}
 	for _, row := range rows {
-		if s.tables[row.OID] != nil && row.Owner != s.cfg.Owner {
+		if s.tables[row.OID] != nil && row.Owner != s.cfg.Owner && row.Halted == "" {
 			return progress.ErrLeaseLost
 		}
 	}
-	return s.startRecovery(ctx, rows, progress.RowsNotStreamed)
+	err = s.startRecovery(ctx, rows, progress.RowsNotStreamed)
+	if s.cfg.store().StoreRefusal(ctx, s.link.conn, rows, err, s.cfg.Log) {
+		s.claimed = false // a halt replaces the row's owner, so Flush would fail
+	}
+	return err
 }
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.
@@ -131,7 +136,7 @@ func (s *Session) startRecovery(ctx context.Context, rows []progress.Row, cause 
 
 // switchToPolling switches all rows or none. It does nothing unless one is streamed and has a checkpoint.
 func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause) (switched bool, err error) {
-	rows = streamedOnly(rows)
+	rows = streamedOnly(slices.Clone(rows))
 	if !anyCheckpoint(rows) {
 		return false, nil
 	}

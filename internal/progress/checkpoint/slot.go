@@ -81,6 +81,7 @@ func (s *Session) checkSlot(ctx context.Context, rows []progress.Row) (err error
 		s.cfg.Log.Warn().Msg(neverStoredMessage)
 		return nil
 	}
+	s.cfg.store().StoreRefusal(ctx, s.link.conn, rows, err, s.cfg.Log)
 	if s.setupErr != nil && lacksPrivilege(cause, err) && s.cfg.store().CheckWritable(bounded, s.link.conn) == nil {
 		return fmt.Errorf("cannot recover the events that the replication slot has skipped: %w", s.setupErr)
 	}
@@ -140,6 +141,9 @@ func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progr
 		if pending || locked || err != nil {
 			return cause, err
 		}
+	}
+	if slices.ContainsFunc(all, func(r progress.Row) bool { return r.Halted != "" }) { // a claim would remove the halt
+		return progress.RowsNotStreamed, nil
 	}
 	return "", nil
 }

@@ -142,3 +142,15 @@ func TestSlotIsDistrustedIfATableCannotBeComparedWithItsCheckpoint(t *testing.T)
 		}
 	}
 }
+
+// A stream would claim the row, and so remove its halt.
+func TestSlotIsNotTrustedWhileATableIsHalted(t *testing.T) {
+	t.Parallel()
+	db, c := checkpointedDB(t)
+	db.Exec(t, `UPDATE outbox_relay SET owner = 'the sequence was set back streaming from 1 1', lease_until = 'infinity'`)
+	conn := db.Connect(t)
+	rows := loadCheckpoints(t, c, conn)
+	if cause, err := recoveryCause(t.Context(), c, conn, rows, rows, false); cause == "" || err != nil {
+		t.Errorf("got the cause %q and the error %v, want a recovery", cause, err)
+	}
+}

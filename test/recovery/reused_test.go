@@ -1,0 +1,201 @@
+package recovery_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
+	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/release"
+)
+
+const (
+	reusedReason = "positions were reused"
+	raiseSQL     = `SELECT setval('public.outbox_position_seq', max(position)) FROM public.outbox`
+	advanceSQL   = `SELECT pg_replication_slot_advance('outbox_relay', pg_current_wal_lsn())`
+)
+
+// startWithOldRows returns a streaming relay whose checkpoint is so far above the oldest rows that only the sequence
+// reveals the reuse of their positions.
+func startWithOldRows(t *testing.T, config deployment.Config) *rig {
+	t.Helper()
+	config.FakeKafka = true
+	r := setUp(t, config)
+	r.restart()
+	r.awaitCheckpoint()
+	r.insert(5)
+	r.Exec(`SELECT setval('public.outbox_position_seq', 50000)`)
+	r.insert(20)
+	r.awaitCheckpoint()
+	return r
+}
+
+func (r *rig) insert(events int) {
+	r.t.Helper()
+	r.Exec(fmt.Sprintf(`DO $$ BEGIN FOR i IN 1..%d LOOP %s; END LOOP; END $$`, events, r.InsertSQL()))
+}
+
+func (r *rig) reusePositions() {
+	r.t.Helper()
+	r.Exec(`SELECT setval('public.outbox_position_seq', 1)`)
+	r.insert(3)
+}
+
+// refuse requires that a new relay exits for the reused positions.
+func (r *rig) refuse(args ...string) {
+	r.t.Helper()
+	r.awaitIdleSlot()
+	r.relay = r.Relay(args...)
+	r.relay.MustEnd(r.t, exitOperator, reusedReason)
+}
+
+// repairAndDeliver follows the last relay's exit message.
+func (r *rig) repairAndDeliver(args ...string) {
+	r.t.Helper()
+	r.followAdvice(r.awaitLog(0, `"exit_code":`))
+	r.relay = r.Relay(args...).Listening(r.t)
+	r.requireComplete()
+}
+
+func TestRefusalOutlastsARaisedSequence(t *testing.T) {
+	t.Parallel()
+	replaceSlot := func(r *rig) { r.DropSlot(); r.CreateSlot() }
+	for name, tt := range map[string]struct {
+		config  deployment.Config
+		args    []string
+		fault   func(*rig)
+		between func(*rig) // runs after the sequence was raised
+	}{
+		"missing slot":     {fault: (*rig).DropSlot},
+		"invalidated slot": {fault: (*rig).InvalidateSlot},
+		"recreated slot":   {fault: replaceSlot},
+		"advanced slot":    {fault: func(r *rig) { r.Exec(advanceSQL) }},
+		"changed publication": {fault: func(r *rig) {
+			r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert, truncate')`)
+		}},
+		"one of two outboxes":  {fault: (*rig).DropSlot, config: deployment.Config{Schemas: []string{"billing", "public"}}},
+		"polling requested":    {fault: (*rig).DropSlot, args: []string{"-mode", "polling"}},
+		"slot created by hand": {fault: (*rig).DropSlot, between: (*rig).CreateSlot},
+		"setup and pruner": {fault: (*rig).DropSlot, between: func(r *rig) {
+			r.Shell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox-relay.conf -setup`)
+			r.Shell(`outbox-pruner -config outbox-pruner.conf -once`)
+		}},
+		"missing slot without recovery": {fault: (*rig).DropSlot, between: func(r *rig) {
+			r.Relay("-slot.recover=false").MustEnd(r.t, exitOperator, "does not exist")
+		}},
+		"recreated slot without recovery": {fault: replaceSlot, between: func(r *rig) {
+			r.awaitIdleSlot()
+			r.Relay("-slot.recover=false").MustEnd(r.t, exitOperator)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := startWithOldRows(t, tt.config)
+			r.stopRelay()
+			r.reusePositions()
+			tt.fault(r)
+			r.refuse(tt.args...)
+			r.Exec(raiseSQL)
+			if tt.between != nil {
+				tt.between(r)
+			}
+			r.awaitIdleSlot()
+			r.Relay(append(tt.args, "-check")...).MustEnd(t, exitOperator, "PERFORM setval")
+			r.refuse(tt.args...)
+			r.repairAndDeliver(tt.args...)
+		})
+	}
+}
+
+func TestRefusalOfLeaderAndStandbyOutlastsARaisedSequence(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{})
+	standby := r.Relay().Listening(t)
+	standby.AwaitStatus(t, "it is a standby", func(s proctest.Status) bool { return s.State == "waiting_for_slot" })
+	r.Outage(func() {
+		r.reusePositions()
+		r.DropSlot()
+	})
+	r.relay.MustEnd(t, exitOperator, reusedReason)
+	standby.MustEnd(t, exitOperator, reusedReason)
+	r.Exec(raiseSQL)
+	r.refuse()
+	r.repairAndDeliver()
+}
+
+// The row of the second outbox bypasses the stream, which starts the recovery.
+func TestRefusalDuringAStreamOutlastsARaisedSequence(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
+	r.Exec(`BEGIN; ALTER PUBLICATION outbox_relay DROP TABLE public.outbox, billing.outbox;
+		SELECT setval('public.outbox_position_seq', 1); ` + r.InsertSQL() + `;
+		INSERT INTO billing.outbox (aggregatetype, aggregateid, type, payload)
+		VALUES ('` + r.AggregateType("billing") + `', 'key', 'Changed', '{"version": 1}');
+		ALTER PUBLICATION outbox_relay ADD TABLE public.outbox, billing.outbox; COMMIT`)
+	r.relay.MustEnd(t, exitOperator, reusedReason)
+	r.Exec(raiseSQL)
+	r.refuse()
+	r.repairAndDeliver()
+}
+
+// A recovery checks a locked table only when it begins to poll it.
+func TestRefusalOfALockedTableOutlastsARaisedSequence(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
+	r.stopRelay()
+	r.reusePositions()
+	r.DropSlot()
+	holder := r.Connect()
+	_, err := holder.Exec(r.Context(), `BEGIN; LOCK public.outbox`)
+	r.must(err)
+	r.restart()
+	r.Await(`SELECT bool_and(mode = 'polling' AND owner IS NOT NULL) FROM outbox_relay`)
+	_, err = holder.Exec(r.Context(), `COMMIT`)
+	r.must(err)
+	r.relay.MustEnd(t, exitOperator, reusedReason)
+	r.Exec(raiseSQL)
+	r.refuse()
+	r.repairAndDeliver()
+}
+
+// The snapshot that a relay without slot recovery advises sends every row, and ends the halt.
+func TestManualRecoveryEndsARefusal(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{})
+	r.stopRelay()
+	r.reusePositions()
+	r.DropSlot()
+	r.refuse()
+	r.Exec(raiseSQL)
+	manual := r.Relay("-slot.recover=false")
+	manual.MustEnd(t, exitOperator)
+	r.relay = r.Relay(append(printed.Options(t, manual.LastError(t)), "-slot.recover=false")...).Streaming(t)
+	r.Await(`SELECT lease_until < 'infinity' AND checkpoint_at IS NULL FROM outbox_relay`)
+	r.stopRelay()
+	r.restart()
+	r.requireComplete()
+}
+
+func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
+	t.Parallel()
+	earlier := release.Relay(t, release.Thirteenth)
+	for name, fault := range map[string]func(*rig){"missing slot": (*rig).DropSlot, "advanced slot": func(r *rig) { r.Exec(advanceSQL) }} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := startWithOldRows(t, deployment.Config{})
+			r.stopRelay()
+			r.reusePositions()
+			fault(r)
+			r.refuse()
+			r.awaitIdleSlot()
+			config := procs.Config{Path: earlier, Dir: r.Dir, Args: []string{"-config", "outbox-relay.conf"}}
+			r.relay = proctest.Launch(t, config)
+			r.relay.MustEnd(t, exitOperator, reusedReason)
+			r.followAdvice(r.awaitLog(0, `"exit_code":3`))
+			r.relay = proctest.Launch(t, config).Listening(t)
+			r.requireComplete()
+		})
+	}
+}
