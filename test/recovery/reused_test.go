@@ -2,6 +2,7 @@ package recovery_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
@@ -79,8 +80,12 @@ func TestRefusalOutlastsARaisedSequence(t *testing.T) {
 		"polling requested":    {fault: (*rig).DropSlot, args: []string{"-mode", "polling"}},
 		"slot created by hand": {fault: (*rig).DropSlot, between: (*rig).CreateSlot},
 		"setup and pruner": {fault: (*rig).DropSlot, between: func(r *rig) {
-			r.Shell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox-relay.conf -setup`)
-			r.Shell(`outbox-pruner -config outbox-pruner.conf -once`)
+			if out, _ := r.Shell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox.conf -setup`); !strings.Contains(out, reusedReason) {
+				r.t.Errorf("the setup does not report the refusal:\n%s", out)
+			}
+			if out, _ := r.Shell(`outbox-pruner -config outbox.conf -once`); !strings.Contains(out, "was set back") {
+				r.t.Errorf("the pruner does not report the halt:\n%s", out)
+			}
 		}},
 		"missing slot without recovery": {fault: (*rig).DropSlot, between: func(r *rig) {
 			r.Relay("-slot.recover=false").MustEnd(r.t, exitOperator, "does not exist")
@@ -190,7 +195,7 @@ func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
 			fault(r)
 			r.refuse()
 			r.awaitIdleSlot()
-			config := procs.Config{Path: earlier, Dir: r.Dir, Args: []string{"-config", "outbox-relay.conf"}}
+			config := procs.Config{Path: earlier, Dir: r.Dir, Args: []string{"-config", "outbox.conf"}}
 			r.relay = proctest.Launch(t, config)
 			r.relay.MustEnd(t, exitOperator, reusedReason)
 			r.followAdvice(r.awaitLog(0, `"exit_code":3`))
