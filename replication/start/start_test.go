@@ -3,6 +3,7 @@ package start_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,14 +25,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
 type events struct {
 	start.Reporter // for what a test does not expect
 
-	mu      sync.Mutex
-	created []int64
-	waits   chan string // application that holds the slot
-	blocked chan int32
+	mu       sync.Mutex
+	created  []int64
+	ordinary []string // the slots that cannot be failover slots
+	blocked  chan int32
 }
 
 func newEvents() *events {
-	return &events{waits: make(chan string, 100), blocked: make(chan int32, 100)}
+	return &events{blocked: make(chan int32, 100)}
 }
 
 func (e *events) SlotCreated(_ string, _ pglogrepl.LSN, rows int64) {
@@ -42,14 +43,13 @@ func (e *events) SlotCreated(_ string, _ pglogrepl.LSN, rows int64) {
 
 func (e *events) SnapshotBegins(string, pglogrepl.LSN, bool) {}
 
-func (e *events) OrdinarySlot(slot, _ string) { e.waits <- slot }
-
-func (e *events) WaitingForSlot(_ string, _ int32, application string) {
-	select {
-	case e.waits <- application:
-	default:
-	}
+func (e *events) OrdinarySlot(slot, _ string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.ordinary = append(e.ordinary, slot)
 }
+
+func (e *events) WaitingForSlot(string, int32, string) {}
 
 func (e *events) WaitingForTransaction(pid int32, _, _ string, _ time.Duration) {
 	select {
@@ -415,8 +415,8 @@ func testFailoverSlots(t *testing.T, server *pgserver.Server) {
 			}
 		}
 		if db.Server.Major() < 17 {
-			if slot := <-report.waits; slot != db.Name {
-				t.Errorf("%s: told of the slot %q, want %q", name, slot, db.Name)
+			if want := []string{db.Name}; !slices.Equal(slices.Compact(report.ordinary), want) {
+				t.Errorf("%s: reported the ordinary slots %q, want %q", name, report.ordinary, want)
 			}
 		} else if !scan[bool](t, db, `SELECT failover FROM pg_replication_slots WHERE slot_name = current_database()`) {
 			t.Errorf("%s: the slot is no failover slot", name)
