@@ -43,6 +43,7 @@ type pass struct {
 	needs         needs
 
 	until    proof.XID // only rows of transactions below it can be expired
+	old      string    // SQL that holds for rows older than the retention; it only feeds explanations
 	aged     string    // SQL that holds for expired rows
 	safe     string    // SQL that holds for delivered rows
 	released string    // SQL that holds for rows that no progress row still needs
@@ -83,7 +84,8 @@ func (s *pass) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if s.target.inbox {
-		s.aged, s.safe = s.rowTime.before(s.cutoff()), "true"
+		s.old = s.rowTime.before(s.cutoff())
+		s.aged, s.safe = s.old, "true"
 		return nil
 	}
 	s.search = prunedSearch{resting: time.Now().Before(s.nextSearch[s.table.String()]), cleared: map[string]bool{}}
@@ -142,7 +144,12 @@ func (s *pass) work(ctx context.Context, parts []catalog.Partition) error {
 		}
 	}
 	s.logResult()
-	measure := func(ctx context.Context) error { return s.measure(ctx, all) }
+	measure := func(ctx context.Context) error {
+		if err := s.measure(ctx, all); err != nil {
+			return err
+		}
+		return s.explainNothingDeleted(ctx)
+	}
 	// The metrics can wait for the next pass. The search for the oldest row times out if very many dead rows precede it.
 	if err := s.transact(ctx, measure); !isLocked(err) && !sqlstate.Is(err, sqlstate.QueryCanceled) {
 		return err
