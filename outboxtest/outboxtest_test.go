@@ -215,3 +215,14 @@ func TestFailures(t *testing.T) {
 		must(t, tx.Rollback(context.WithoutCancel(t.Context())))
 	}
 }
+
+func TestPatternSelectsAnOutboxButNoOwnTable(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	db.Exec(t, `CREATE TABLE outbox_relay (id uuid, aggregatetype text, aggregateid text, type text, payload jsonb);
+		CREATE TABLE outbox_state (name text PRIMARY KEY, state jsonb, updated_at timestamptz);`+insertSQL("outbox_relay", "a"))
+	options := map[string]string{"table.include.list": "public.outbox_.*", "state.table": "public.outbox_state"}
+	if got := keys(outboxtest.Records(t, begin(t, db), options)); got != "a" {
+		t.Errorf("got the keys %q, want a", got)
+	}
+}

@@ -65,14 +65,18 @@ func (r *reader) readTables(ctx context.Context) error {
 
 // findTables returns the tables that the options match, except for partitions and children of others.
 func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err error) {
+	filter := &r.settings.Relay.Replication.Tables
+	selects, err := dbstate.Selector(ctx, r.query, filter)
+	if err != nil {
+		return nil, err
+	}
 	all, err := dbstate.Relations(ctx, r.query)
 	var matched []uint32
 	for _, t := range all {
-		if t.IsTable() && r.settings.Relay.Replication.Tables.Match(t.Schema, t.Table) {
+		if t.IsTable() && selects(t.Name) {
 			tables, matched = append(tables, schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Table}), append(matched, t.OID)
 		}
 	}
-	filter := &r.settings.Relay.Replication.Tables
 	if entries := dbstate.WithSchema(all, filter.IncludeTables.Match); len(tables) == 0 && len(entries) > 0 {
 		return nil, fmt.Errorf("no table matches %s%s", filter, dbstate.SchemaAdvice(entries))
 	}

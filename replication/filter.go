@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/schema/javaregex"
 )
 
 // Filter chooses the outbox tables, as Debezium's connector chooses the tables
 // that it captures.
 type Filter struct {
+	ownTablesField
+
 	IncludeTables  List // table.include.list, of schema.table
 	ExcludeTables  List // table.exclude.list, of schema.table
 	IncludeSchemas List // schema.include.list
@@ -18,6 +21,10 @@ type Filter struct {
 
 	None bool // there is no outbox table: the events are messages
 }
+
+// ownTablesField keeps the embedded field unexported. Match ignores it, because only the columns tell
+// the relay's and the pruner's own tables from an outbox of the same name; see dbstate.Selector.
+type ownTablesField = dbstate.OwnTablesField
 
 // Match reports whether the table is an outbox table. PostgreSQL's own tables
 // are none, whatever the lists say.

@@ -99,8 +99,7 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 		if err != nil {
 			return err
 		}
-		matches := func(name dbstate.Name) bool { return name != store.Table && cfg.Tables.Match(name.Schema, name.Table) }
-		tables, err := dbstate.Outboxes(ctx, conn, matches, dbstate.Details{})
+		tables, err := Outboxes(ctx, conn, cfg, dbstate.Details{})
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -87,6 +88,7 @@ func (s *Settings) chooseTables(set *options.Set) {
 		t.IncludeTables = replication.List{}
 	}
 	t.None = messages && !others && t.IncludeTables.Empty()
+	*dbstate.OwnTablesOf(t) = dbstate.OwnTables{Progress: s.Polling.Progress, PrunerState: s.prunerState()}
 }
 
 // checkPolling refuses what a table cannot give.

@@ -7,9 +7,11 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // The slot is confirmed past an ignored row. The catalog learns about the table only after the row has arrived.
@@ -57,5 +59,25 @@ func TestUnlistedRowIsIgnoredOnlyIfANewerCatalogRulesOutAnEvent(t *testing.T) {
 				t.Errorf("got %v, want %v", err, test.want)
 			}
 		})
+	}
+}
+
+func TestStreamOmitsThePrunersTableButNoOutboxOfItsName(t *testing.T) {
+	t.Parallel()
+	options, err := pipeline.Options{}.WithRouting(router.DefaultOptions())
+	must(t, err)
+	config := pipeline.Config{Options: options, Tables: replication.Filter{IncludeTables: list(t, ".*")}}
+	outbox := newFixture(t, pipeline.Origin{}, pipeline.Options{}).table
+	dbstate.OwnTablesOf(&config.Tables).PrunerState = dbstate.Name{Schema: outbox.Namespace, Table: outbox.Name}
+	state := *outbox
+	state.Columns = []schema.Column{{Name: "name"}, {Name: "state"}, {Name: "updated_at"}}
+	for table, want := range map[*schema.Relation]bool{outbox: true, &state: false} {
+		described := false
+		feed := pipeline.Feed{Describe: func(*schema.Relation) error { described = true; return nil }}
+		_, writer := queue.New(queue.Config{Limits: queue.Limits{Records: 16, Bytes: 1 << 20}, Start: 1})
+		wanted, err := pipeline.New(config, pipeline.NewCatalog()).NewHandler(feed, writer).Relation(table)
+		if err != nil || wanted != want || described != want {
+			t.Errorf("table with %d columns: wanted %t and described %t, want %t; error: %v", len(table.Columns), wanted, described, want, err)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 type TableLists interface {
 	Match(schema, table string) bool
 	Excludes(schema, table string) bool
+	ownTables() *OwnTables
 }
 
 // Selection divides the ranked tables by the table lists. Excluded tables and members of an outbox are not among the others.
@@ -20,18 +21,21 @@ type Selection struct {
 	Others   []RankedTable
 }
 
-// Select ranks and divides all tables except the progress table.
-func Select(ctx context.Context, conn *pgx.Conn, lists TableLists, progress Name) (s Selection, _ error) {
+// Select ranks and divides the tables. It omits the OwnTables that the lists match.
+func Select(ctx context.Context, conn *pgx.Conn, lists TableLists) (s Selection, _ error) {
+	selects, err := Selector(ctx, On(conn), lists)
+	if err != nil {
+		return s, err
+	}
 	all, err := RankTables(ctx, conn)
 	if err != nil {
 		return s, err
 	}
 	for _, t := range all {
 		switch {
-		case t.Name == progress || lists.Excludes(t.Schema, t.Table):
-		case lists.Match(t.Schema, t.Table):
+		case selects(t.Name):
 			s.Selected = append(s.Selected, t)
-		default:
+		case !lists.Match(t.Schema, t.Table) && !lists.Excludes(t.Schema, t.Table):
 			s.Others = append(s.Others, t)
 		}
 	}

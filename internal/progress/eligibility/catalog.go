@@ -49,8 +49,7 @@ func (t *Table) Hazards() (hazards []error) {
 
 // Find returns the outbox tables, without their progress.
 func Find(ctx context.Context, conn *pgx.Conn, c *progress.Config) ([]*Table, error) {
-	match := func(name dbstate.Name) bool { return c.Tables.Match(name.Schema, name.Table) && name != c.Progress }
-	found, err := dbstate.Outboxes(ctx, conn, match, dbstate.Details{Position: c.Position, Cascade: true})
+	found, err := progress.Outboxes(ctx, conn, c, dbstate.Details{Position: c.Position, Cascade: true})
 	if err != nil {
 		return nil, err
 	}
