@@ -12,7 +12,7 @@ import (
 // Filter chooses the outbox tables, as Debezium's connector chooses the tables
 // that it captures.
 type Filter struct {
-	ownTablesField
+	ownTablesField //nolint:unused // it implements dbstate.TableLists
 
 	IncludeTables  List // table.include.list, of schema.table
 	ExcludeTables  List // table.exclude.list, of schema.table
@@ -24,7 +24,7 @@ type Filter struct {
 
 // ownTablesField keeps the embedded field unexported. Match ignores it, because only the columns tell
 // the relay's and the pruner's own tables from an outbox of the same name; see dbstate.Selector.
-type ownTablesField = dbstate.OwnTablesField
+type ownTablesField = dbstate.OwnTablesField //nolint:unused // Filter embeds it
 
 // Match reports whether the table is an outbox table. PostgreSQL's own tables
 // are none, whatever the lists say.

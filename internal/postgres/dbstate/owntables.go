@@ -32,9 +32,9 @@ func (o *OwnTables) Includes(name Name, columns []string) bool {
 }
 
 // OwnTablesField is embedded in replication.Filter. That type is public, so this one must export no field or method.
-type OwnTablesField struct{ own OwnTables }
+type OwnTablesField struct{ own OwnTables } //nolint:unused // ownTables returns the field
 
-func (f *OwnTablesField) ownTables() *OwnTables { return &f.own }
+func (f *OwnTablesField) ownTables() *OwnTables { return &f.own } //nolint:unused // the embedding type implements TableLists with it
 
 // OwnTablesOf returns the names that the lists leave out. They are empty until the caller sets them.
 func OwnTablesOf(lists TableLists) *OwnTables { return lists.ownTables() }
