@@ -136,27 +136,34 @@ func TestReadAheadRaisesTheMemoryLimitOnlyWhileItHoldsBytes(t *testing.T) {
 }
 
 // Behind a slow broker, the reader keeps receiving data, so nothing else calls for frequent probes.
-func TestProbesFollowAReadAheadClosely(t *testing.T) {
+func TestProbesAreFrequentWhileTheWalsenderMayBeBlocked(t *testing.T) {
 	t.Parallel()
-	w, now := wireWithPending(t, []byte("error")), time.Now()
+	w, future := wireWithPending(t, nil), time.Now().Add(time.Hour)
 	s := &Stream{
 		cfg:      &Config{Silence: time.Hour},
 		wire:     w,
-		interval: time.Second,
-		lease:    newLease(w, maxLeaseTimeout, serverClock{local: now.Add(time.Hour)}),
-		contact:  contact{blocked: true, probedAt: now.Add(time.Hour)},
+		interval: time.Minute,
+		lease:    newLease(w, maxLeaseTimeout, serverClock{local: future}),
+		tickedAt: future,
 	}
-	if got := s.probeInterval(); got != refreshInterval {
-		t.Fatalf("before a read-ahead, probes are %s apart, want %s", got, refreshInterval)
+	wantInterval := func(when string, want time.Duration) {
+		t.Helper()
+		if got := s.probeInterval(); got != want {
+			t.Errorf("%s, probes are %s apart, want %s", when, got, want)
+		}
 	}
-	if err := s.unblockWalsender(); err != nil {
+	wantInterval("while the reader keeps up", refreshInterval)
+
+	room := make(chan struct{})
+	close(room)
+	if err := s.Wait(t.Context(), room, nil); err != nil {
 		t.Fatal(err)
 	}
-	if s.contact.blocked || time.Since(s.contact.probedAt) < s.probeInterval() {
-		t.Error("the next step must depend on a new probe, which must be due at once")
+	wantInterval("after a wait for room", s.interval)
+
+	s.contact.blocked = true
+	if err := s.unblockWalsender(); err != nil || s.contact.blocked {
+		t.Errorf("the next step must wait for a new probe; the error is %v", err)
 	}
-	readAheadUntil(t, w, len("error"))
-	if got := s.probeInterval(); got != s.interval {
-		t.Errorf("while an error may be unread, probes are %s apart, want %s", got, s.interval)
-	}
+	wantInterval("after a read-ahead", 0)
 }
