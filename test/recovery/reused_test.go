@@ -183,6 +183,30 @@ func TestManualRecoveryEndsARefusal(t *testing.T) {
 	r.requireComplete()
 }
 
+// With an intact slot, such a start streams on. It never sends the rows that have bypassed the slot, so it must say so.
+func TestStartWithoutRecoveryWarnsThatItEndsARefusal(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{})
+	r.stopRelay()
+	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	r.reusePositions()
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
+	r.refuse()
+	r.Exec(raiseSQL)
+	r.awaitIdleSlot()
+
+	r.relay = r.Relay("-slot.recover=false").Streaming(t)
+	if log := r.relay.Stderr(); !strings.Contains(log, "rows with reused positions may not have been sent") || !strings.Contains(log, "-verify true") {
+		t.Fatalf("the relay does not warn:\n%s", log)
+	}
+	report, code := r.Shell(`outbox-relay -config outbox.conf -verify true`)
+	if code != exitOperator {
+		t.Fatalf("the audit exited with code %d:\n%s", code, report)
+	}
+	r.MustShell(printed.Commands(t, report, printed.Shell) + " -resend.confirm")
+	r.requireComplete()
+}
+
 func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
 	t.Parallel()
 	earlier := release.Relay(t, release.Thirteenth)

@@ -68,6 +68,7 @@ func (s *Session) claim(ctx context.Context, rows []progress.Row) error {
 	if owned == 0 {
 		return progress.ErrLeaseLost
 	}
+	s.warnAboutRemovedHalts(rows)
 	s.claimed, s.limit, s.storeErr = true, s.stream.Start.Confirmed, nil
 	if s.migrated {
 		s.ledger.allow(s.limit)
@@ -75,6 +76,19 @@ func (s *Session) claim(ctx context.Context, rows []progress.Row) error {
 		s.ledger.allow(unlimited)
 	}
 	return s.join(ctx)
+}
+
+const removedHaltMessage = "rows with reused positions may not have been sent, and streaming without slot recovery has removed the record of that; " +
+	"stop the pruner, run outbox-relay with -verify true, and resend what it reports"
+
+// warnAboutRemovedHalts takes the rows as they were before a claim. A halt must not keep a relay without
+// slot recovery from starting, because the steps of a manual recovery need that start.
+func (s *Session) warnAboutRemovedHalts(rows []progress.Row) {
+	for _, row := range rows {
+		if row.Halted != "" {
+			s.cfg.Log.Warn().Uint32("oid", row.OID).Str("cause", row.Halted).Msg(removedHaltMessage)
+		}
+	}
 }
 
 // claimAgain repeats a claim that the server has rejected.
