@@ -147,6 +147,30 @@ func TestErrorInAFullSocketFreesTheSlotAndFollowsTheRows(t *testing.T) {
 	}
 }
 
+// A standby relay can take the free slot at any moment, and the leader would notice that only at its next probe.
+func TestLeaseIsSuspendedAfterAReadAheadHasFreedTheSlot(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	r := startPausedReader(t, db, unprivileged(t, db))
+	db.Exec(t, `INSERT INTO outbox VALUES (1, repeat('x', 12 << 20))`)
+	awaitFullSocket(t, db)
+	db.Exec(t, cancelSQL)
+
+	awaitLease := func(what string, valid bool) {
+		t.Helper()
+		wait.Until(t, testTimeout, what, func(context.Context) error {
+			until, reason := *r.until.Load(), *r.awaitingProbe.Load()
+			explained := reason != nil && strings.Contains(reason.Error(), "released the slot")
+			if time.Now().Before(until) != valid || explained == valid {
+				return fmt.Errorf("it lasts until %s, and the reported reason is %v", until, reason)
+			}
+			return nil
+		})
+	}
+	awaitLease("the lease is suspended", false)
+	awaitLease("the lease is back, because no other relay has taken the slot", true)
+}
+
 func TestWarningInAFullSocketKeepsTheStream(t *testing.T) {
 	t.Parallel()
 	server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 17)})
@@ -177,6 +201,9 @@ func TestWarningInAFullSocketKeepsTheStream(t *testing.T) {
 	db.Exec(t, `SELECT pg_reload_conf()`)
 	close(r.room)
 	r.wantRows(t, r.done, "1")
+	if reason := *r.awaitingProbe.Load(); reason != nil {
+		t.Errorf("sending is paused after a mere warning: %v", reason)
+	}
 }
 
 // It is not parallel, because it reads the memory limit of the process.
