@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/memlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 )
 
 // wireWithPending returns a wire whose peer writes data as far as it is read, and then stays silent.
@@ -166,4 +168,23 @@ func TestProbesAreFrequentWhileTheWalsenderMayBeBlocked(t *testing.T) {
 		t.Errorf("the next step must wait for a new probe; the error is %v", err)
 	}
 	wantInterval("after a read-ahead", 0)
+}
+
+func TestStopEndsTheSuspensionOfTheLease(t *testing.T) {
+	t.Parallel()
+	w := wireWithPending(t, nil)
+	stop, requestStop := context.WithCancel(t.Context())
+	defer requestStop()
+	s := &Stream{wire: w, stop: stop, observer: streamwatch.Discard{}, lease: newLease(w, maxLeaseTimeout, serverClock{local: time.Now().Add(time.Hour)})}
+	var until time.Time
+	s.lease.observe(func(reported time.Time) { until = reported })
+
+	s.lease.suspendOnce(time.Hour)
+	if s.renewLease(); time.Now().Before(until) {
+		t.Fatalf("the suspended lease lasts until %s", until)
+	}
+	requestStop()
+	if s.renewLease(); !time.Now().Before(until) {
+		t.Error("the stop must wait for the suspension before it can send the queue")
+	}
 }
