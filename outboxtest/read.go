@@ -66,7 +66,7 @@ func (r *reader) readTables(ctx context.Context) error {
 // findTables returns the tables that the options match, except for partitions and children of others.
 func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err error) {
 	filter := &r.settings.Relay.Replication.Tables
-	selects, err := dbstate.Selector(ctx, r.query, filter)
+	selects, err := dbstate.Selector(ctx, r.query, filter, &filter.ExcludeTables)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,6 @@ import (
 // Filter chooses the outbox tables, as Debezium's connector chooses the tables
 // that it captures.
 type Filter struct {
-	ownTablesField //nolint:unused // it implements dbstate.TableLists
-
 	IncludeTables  List // table.include.list, of schema.table
 	ExcludeTables  List // table.exclude.list, of schema.table
 	IncludeSchemas List // schema.include.list
@@ -21,10 +19,6 @@ type Filter struct {
 
 	None bool // there is no outbox table: the events are messages
 }
-
-// ownTablesField keeps the embedded field unexported. Match ignores it, because only the columns tell
-// the relay's and the pruner's own tables from an outbox of the same name; see dbstate.Selector.
-type ownTablesField = dbstate.OwnTablesField //nolint:unused // Filter embeds it
 
 // Match reports whether the table is an outbox table. PostgreSQL's own tables
 // are none, whatever the lists say.
@@ -94,7 +88,14 @@ func (f Filter) String() string {
 type List struct {
 	text     string
 	patterns []*javaregex.Regexp
+
+	ownTablesField //nolint:unused // it implements dbstate.ExcludeList
 }
+
+// ownTablesField lets Filter.ExcludeTables carry the names of the relay's and the pruner's own tables. A further field of
+// Filter would break literals without field names. Match ignores those names, because only the columns tell such a
+// table from an outbox of the same name; see dbstate.Selector.
+type ownTablesField = dbstate.OwnTablesField //nolint:unused // List embeds it
 
 // ParseList reads a list. Its errors name the expression.
 func ParseList(text string) (List, error) {

@@ -143,3 +143,12 @@ func TestParseName(t *testing.T) {
 		}
 	}
 }
+
+// Every release has had these five fields, so a program may write them without their names.
+func TestFilterLiteralNeedsNoFieldNames(t *testing.T) {
+	t.Parallel()
+	f := replication.Filter{list(t, `public\.outbox`), replication.List{}, replication.List{}, replication.List{}, false}
+	if !f.Match("public", "outbox") || f.Match("public", "other") {
+		t.Errorf("%s selects other tables than public.outbox", f)
+	}
+}

@@ -88,7 +88,7 @@ func (s *Settings) chooseTables(set *options.Set) {
 		t.IncludeTables = replication.List{}
 	}
 	t.None = messages && !others && t.IncludeTables.Empty()
-	*dbstate.OwnTablesOf(t) = dbstate.OwnTables{Progress: s.Polling.Progress, PrunerState: s.prunerState()}
+	*dbstate.OwnTablesOf(&t.ExcludeTables) = dbstate.OwnTables{Progress: s.Polling.Progress, PrunerState: s.prunerState()}
 }
 
 // checkPolling refuses what a table cannot give.

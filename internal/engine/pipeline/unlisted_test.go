@@ -68,7 +68,7 @@ func TestStreamOmitsThePrunersTableButNoOutboxOfItsName(t *testing.T) {
 	must(t, err)
 	config := pipeline.Config{Options: options, Tables: replication.Filter{IncludeTables: list(t, ".*")}}
 	outbox := newFixture(t, pipeline.Origin{}, pipeline.Options{}).table
-	dbstate.OwnTablesOf(&config.Tables).PrunerState = dbstate.Name{Schema: outbox.Namespace, Table: outbox.Name}
+	dbstate.OwnTablesOf(&config.Tables.ExcludeTables).PrunerState = dbstate.Name{Schema: outbox.Namespace, Table: outbox.Name}
 	state := *outbox
 	state.Columns = []schema.Column{{Name: "name"}, {Name: "state"}, {Name: "updated_at"}}
 	for table, want := range map[*schema.Relation]bool{outbox: true, &state: false} {

@@ -16,7 +16,7 @@ func (m *Manager) warnAboutTables(ctx context.Context) {
 		return
 	}
 	err := m.cfg.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		selection, err := dbstate.Select(ctx, conn, lists)
+		selection, err := dbstate.Select(ctx, conn, lists, &lists.ExcludeTables)
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 type TableLists interface {
 	Match(schema, table string) bool
 	Excludes(schema, table string) bool
-	ownTables() *OwnTables
 }
 
 // Selection divides the ranked tables by the table lists. Excluded tables and members of an outbox are not among the others.
@@ -22,8 +21,8 @@ type Selection struct {
 }
 
 // Select ranks and divides the tables. It omits the OwnTables that the lists match.
-func Select(ctx context.Context, conn *pgx.Conn, lists TableLists) (s Selection, _ error) {
-	selects, err := Selector(ctx, On(conn), lists)
+func Select(ctx context.Context, conn *pgx.Conn, lists TableLists, excluded ExcludeList) (s Selection, _ error) {
+	selects, err := Selector(ctx, On(conn), lists, excluded)
 	if err != nil {
 		return s, err
 	}

@@ -31,13 +31,16 @@ func (o *OwnTables) Includes(name Name, columns []string) bool {
 		(name == o.PrunerState && slices.Equal(first, prunerStateColumns))
 }
 
-// OwnTablesField is embedded in replication.Filter. That type is public, so this one must export no field or method.
-type OwnTablesField struct{ own OwnTables } //nolint:unused // ownTables returns the field
+// ExcludeList is the field ExcludeTables of a replication.Filter, which also carries the OwnTables.
+type ExcludeList interface{ ownTables() *OwnTables }
 
-func (f *OwnTablesField) ownTables() *OwnTables { return &f.own } //nolint:unused // the embedding type implements TableLists with it
+// OwnTablesField is embedded in replication.List. That type is public, so this one must export no field or method.
+type OwnTablesField struct{ own OwnTables }
 
-// OwnTablesOf returns the names that the lists leave out. They are empty until the caller sets them.
-func OwnTablesOf(lists TableLists) *OwnTables { return lists.ownTables() }
+func (f *OwnTablesField) ownTables() *OwnTables { return &f.own }
+
+// OwnTablesOf returns the names that a list carries. They are empty until the caller sets them.
+func OwnTablesOf(excluded ExcludeList) *OwnTables { return excluded.ownTables() }
 
 const columnNamesSQL = `SELECT ARRAY(SELECT attname::text FROM pg_catalog.pg_attribute
 	WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) ` +
@@ -45,8 +48,8 @@ const columnNamesSQL = `SELECT ARRAY(SELECT attname::text FROM pg_catalog.pg_att
 
 // Selector returns a function that reports whether the lists select a table as an outbox. It queries
 // the catalog only if they match the name of one of the OwnTables.
-func Selector(ctx context.Context, query Query, lists TableLists) (func(Name) bool, error) {
-	own := lists.ownTables()
+func Selector(ctx context.Context, query Query, lists TableLists, excluded ExcludeList) (func(Name) bool, error) {
+	own := excluded.ownTables()
 	var omitted []Name
 	for _, name := range []Name{own.Progress, own.PrunerState} {
 		if name == (Name{}) || !lists.Match(name.Schema, name.Table) {

@@ -33,8 +33,8 @@ func TestSelectorOmitsOwnTablesByNameAndColumns(t *testing.T) {
 	} {
 		exec(t, conn, `DROP TABLE IF EXISTS "Own"; `+tt.sql)
 		var everything replication.Filter
-		*dbstate.OwnTablesOf(&everything) = tt.own
-		selects, err := dbstate.Selector(t.Context(), dbstate.On(conn), &everything)
+		*dbstate.OwnTablesOf(&everything.ExcludeTables) = tt.own
+		selects, err := dbstate.Selector(t.Context(), dbstate.On(conn), &everything, &everything.ExcludeTables)
 		if err != nil {
 			t.Fatalf("%s: %v", title, err)
 		}
@@ -47,10 +47,10 @@ func TestSelectorOmitsOwnTablesByNameAndColumns(t *testing.T) {
 func TestSelectorReturnsAFailedQuery(t *testing.T) {
 	t.Parallel()
 	var everything replication.Filter
-	dbstate.OwnTablesOf(&everything).PrunerState = install.DefaultState
+	dbstate.OwnTablesOf(&everything.ExcludeTables).PrunerState = install.DefaultState
 	failure := errors.New("canceled")
 	failing := func(context.Context, []any, func() error, string, ...any) error { return failure }
-	if _, err := dbstate.Selector(t.Context(), failing, &everything); !errors.Is(err, failure) {
+	if _, err := dbstate.Selector(t.Context(), failing, &everything, &everything.ExcludeTables); !errors.Is(err, failure) {
 		t.Errorf("got %v, want %v", err, failure)
 	}
 }
