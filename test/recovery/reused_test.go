@@ -207,6 +207,48 @@ func TestStartWithoutRecoveryWarnsThatItEndsARefusal(t *testing.T) {
 	r.requireComplete()
 }
 
+// The trigger rejects the stream's writes, so the progress row stays as the switch to replication has left it.
+func TestRefusalBeforeTheFirstCheckpointOfAStream(t *testing.T) {
+	t.Parallel()
+	r := startWithOldRows(t, deployment.Config{})
+	r.stopRelay()
+	r.DropSlot()
+	r.Exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'rejected'; END $$;
+		CREATE TRIGGER reject BEFORE UPDATE ON outbox_relay FOR EACH ROW
+			WHEN (OLD.mode = 'replication' AND NEW.mode = 'replication' AND OLD.owner IS NULL) EXECUTE FUNCTION reject()`)
+	r.restart()
+	r.Await(`SELECT mode = 'replication' AND owner IS NULL FROM outbox_relay`)
+	r.stopRelay()
+	r.Exec(`DROP TRIGGER reject ON outbox_relay`)
+
+	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
+	r.reusePositions()
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE outbox`)
+	r.refuse()
+	r.repairAndDeliver()
+}
+
+// The change is over before the relay can see an unpublished table.
+func TestRefusalAfterAPublicationGapUnderAStream(t *testing.T) {
+	t.Parallel()
+	for name, seenFirst := range map[string]bool{"the sequence is set back in the gap": false, "the relay has reported the sequence": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := startWithOldRows(t, deployment.Config{})
+			setBackSQL := `SELECT setval('public.outbox_position_seq', 1);`
+			if seenFirst {
+				r.Exec(setBackSQL)
+				r.awaitLog(0, "was set back")
+				setBackSQL = ""
+			}
+			r.Exec(`BEGIN; ALTER PUBLICATION outbox_relay DROP TABLE outbox;` + setBackSQL + r.InsertSQL() + `;
+				ALTER PUBLICATION outbox_relay ADD TABLE outbox; COMMIT`)
+			r.relay.MustEnd(t, exitOperator, reusedReason)
+			r.repairAndDeliver()
+		})
+	}
+}
+
 func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
 	t.Parallel()
 	earlier := release.Relay(t, release.Thirteenth)

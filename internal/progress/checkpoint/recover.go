@@ -149,7 +149,7 @@ func (c *config) switchToPolling(ctx context.Context, conn *pgx.Conn, rows []pro
 		return false, err
 	}
 	err = c.store().ToPolling(ctx, conn, rows, cause, func(row *progress.Row) bool {
-		return cause == progress.RowsNotStreamed || row.State.Publications != "" && row.State.Publications != published[row.OID]
+		return cause == progress.RowsNotStreamed || publicationsChanged(row, published)
 	})
 	return err == nil, err
 }

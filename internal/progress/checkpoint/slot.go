@@ -128,7 +128,7 @@ func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progr
 			cause = progress.SlotRecreated
 		case row.Owner != "" && !progress.KeepsLimit(row.Owner) && pglogrepl.LSN(slot.RestartLSN) >= max(row.SlotSeen, row.FilterUntil):
 			cause = progress.SlotRecreated // older releases store a position at which they held the slot
-		case row.State.Publications != "" && row.State.Publications != published[row.OID]:
+		case publicationsChanged(&row, published):
 			cause = progress.RowsNotStreamed
 		default:
 			continue

@@ -155,7 +155,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	t.vacating = false
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
-	case t.mixed: // the stream is unaffected
+	case t.mixed: // the stream is unaffected, but see findUncomparable
 		t.warning = raiseSequence(reset.Reason, t.numbered.RaiseSQL())
 		t.rebase(seen.Last)
 	case reset != nil:
