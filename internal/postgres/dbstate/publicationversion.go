@@ -3,6 +3,7 @@ package dbstate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -12,7 +13,7 @@ import (
 // is created, altered or dropped. It is only a hint, and need not see every change. Checkpoints store it.
 func PublicationVersions(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]string, error) {
 	bySchema := "''"
-	if !strings.HasPrefix(conn.PgConn().ParameterStatus("server_version"), "14") {
+	if publishesSchemas(conn) {
 		bySchema = `coalesce((SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_catalog.pg_publication_namespace n WHERE n.pnnspid = c.relnamespace), '')`
 	}
 	versions := make(map[uint32]string, len(tables))
@@ -31,4 +32,32 @@ func PublicationVersions(ctx context.Context, conn *pgx.Conn, tables []uint32) (
 		return nil, fmt.Errorf("look up the publications: %w", err)
 	}
 	return versions, nil
+}
+
+// PublicationUnchanged reports whether one publication includes a table as it did when PublicationVersions returned
+// version. Changes to other publications do not count. It is false if there is no publication of that name.
+func PublicationUnchanged(ctx context.Context, conn *pgx.Conn, publication string, table uint32, version string) (bool, error) {
+	sql := `SELECT concat(p.xmin, '/', r.xmin) FROM pg_catalog.pg_publication p
+		LEFT JOIN pg_catalog.pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = $2::oid WHERE p.pubname = $1`
+	if publishesSchemas(conn) {
+		sql += ` UNION ALL SELECT n.xmin::text FROM pg_catalog.pg_publication p
+			JOIN pg_catalog.pg_publication_namespace n ON n.pnpubid = p.oid
+			JOIN pg_catalog.pg_class c ON c.relnamespace = n.pnnspid WHERE p.pubname = $1 AND c.oid = $2::oid`
+	}
+	earlier := strings.FieldsFunc(version, func(r rune) bool { return strings.ContainsRune("{,}", r) })
+	var part string
+	var exists, changed bool
+	err := On(conn)(ctx, []any{&part}, func() error {
+		exists, changed = true, changed || !slices.Contains(earlier, part)
+		return nil
+	}, sql, publication, table)
+	if err != nil {
+		return false, fmt.Errorf("look up publication %q: %w", publication, err)
+	}
+	return exists && !changed, nil
+}
+
+// publishesSchemas reports whether the server has FOR TABLES IN SCHEMA.
+func publishesSchemas(conn *pgx.Conn) bool {
+	return !strings.HasPrefix(conn.PgConn().ParameterStatus("server_version"), "14")
 }

@@ -78,3 +78,30 @@ func TestChangedPublicationIsStoredOnlyOnceNoRowCanHaveBypassedIt(t *testing.T) 
 		})
 	}
 }
+
+func TestOnlyTheStreamsPublicationEndsAStreamWithReusedPositions(t *testing.T) {
+	t.Parallel()
+	const gapSQL = `ALTER PUBLICATION events DROP TABLE outbox; ALTER PUBLICATION events ADD TABLE outbox`
+	db, r := stalledRunner(t)
+	recovers := false
+	r.stream.Publication, r.recover = "events", func(context.Context) error {
+		recovers = true
+		return nil
+	}
+	storedVersionAfterRounds(t, r)
+	for _, step := range []struct {
+		sql      string
+		recovers bool
+	}{
+		{sql: gapSQL},
+		{sql: `INSERT INTO outbox SELECT FROM generate_series(1, 3); SELECT setval(pg_get_serial_sequence('outbox', 'position'), 1)`},
+		{sql: `CREATE PUBLICATION everything FOR ALL TABLES; CREATE PUBLICATION other FOR TABLE outbox`},
+		{sql: `CREATE TABLE audit (); ALTER PUBLICATION events ADD TABLE audit`},
+		{sql: gapSQL, recovers: true},
+	} {
+		db.Exec(t, step.sql)
+		if storedVersionAfterRounds(t, r); recovers != step.recovers {
+			t.Fatalf("a recovery has started after %s: %t, want %t", step.sql, recovers, step.recovers)
+		}
+	}
+}
