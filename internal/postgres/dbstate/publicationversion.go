@@ -35,10 +35,11 @@ func PublicationVersions(ctx context.Context, conn *pgx.Conn, tables []uint32) (
 }
 
 // PublicationUnchanged reports whether one publication includes a table as it did when PublicationVersions returned
-// version. Changes to other publications do not count. It is false if there is no publication of that name.
+// version. Changes to other publications do not count. It is false if the publication is missing, or names only other tables.
 func PublicationUnchanged(ctx context.Context, conn *pgx.Conn, publication string, table uint32, version string) (bool, error) {
 	sql := `SELECT concat(p.xmin, '/', r.xmin) FROM pg_catalog.pg_publication p
-		LEFT JOIN pg_catalog.pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = $2::oid WHERE p.pubname = $1`
+		LEFT JOIN pg_catalog.pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = $2::oid
+		WHERE p.pubname = $1 AND (r.oid IS NOT NULL OR NOT EXISTS (SELECT FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid))`
 	if publishesSchemas(conn) {
 		sql += ` UNION ALL SELECT n.xmin::text FROM pg_catalog.pg_publication p
 			JOIN pg_catalog.pg_publication_namespace n ON n.pnpubid = p.oid
