@@ -134,7 +134,7 @@ func (f *follower) runRelay() *proctest.Relay {
 	f.requireSetup(0)
 	running := f.start()
 	if !f.polls() {
-		f.await(`SELECT bool_and(mode = 'replication' AND NOT fresh AND (name LIKE '%:slot' OR state ? 'publications')) FROM outbox_relay`)
+		f.await(checkpointedSQL)
 	}
 	return running
 }

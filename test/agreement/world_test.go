@@ -154,6 +154,10 @@ func (s *state) describe() string {
 		s.sql, s.options, s.admin, s.history, s.pending, s.damage, s.changes, s.checkFirst)
 }
 
+// checkpointedSQL is true once a stream has stored its progress.
+const checkpointedSQL = `SELECT bool_and(mode = 'replication' AND NOT fresh AND (name LIKE '%:slot' OR state ? 'publications'))
+	AND ` + pgtest.StreamedPastSwitchSQL + ` FROM outbox_relay`
+
 // live goes through the state's history.
 func (w *world) live() {
 	if w.history == untouched {
@@ -168,7 +172,7 @@ func (w *world) live() {
 			w.t.Fatalf("the history's relay does not work: %+v", result)
 		}
 		if !w.polls() {
-			w.await(`SELECT bool_and(mode = 'replication' AND NOT fresh AND (name LIKE '%:slot' OR state ? 'publications')) FROM outbox_relay`)
+			w.await(checkpointedSQL)
 		}
 		running.Stop(w.t)
 		w.awaitIdleSlot()

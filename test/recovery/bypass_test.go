@@ -151,7 +151,7 @@ func TestSlotThatReplaysAfterTheSwitchRepeatsNoPrunedEvent(t *testing.T) {
 	r.Exec(`DELETE FROM outbox WHERE position < 3`)
 	r.restart()
 	r.awaitCheckpoint()
-	r.Await(`SELECT state ->> 'publications' IS NOT NULL FROM outbox_relay`)
+	r.Await(`SELECT bool_and(state ? 'publications') AND ` + pgtest.StreamedPastSwitchSQL + ` FROM outbox_relay`)
 	r.stopRelay()
 
 	r.DropSlot()

@@ -39,3 +39,7 @@ func (db *DB) ConfirmAhead(t testing.TB, slot string, ahead pglogrepl.LSN) {
 			slot, ahead.String()).Scan()
 	})
 }
+
+// StreamedPastSwitchSQL is an aggregate over a relay's progress rows. It is false from a switch to replication until
+// a stream has stored a position after that switch.
+const StreamedPastSwitchSQL = `coalesce(max(slot_seen), '0/0') >= coalesce(max(filter_until), '0/0')`
