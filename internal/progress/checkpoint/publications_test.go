@@ -2,6 +2,8 @@ package checkpoint
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,5 +105,49 @@ func TestOnlyTheStreamsPublicationEndsAStreamWithReusedPositions(t *testing.T) {
 		if storedVersionAfterRounds(t, r); recovers != step.recovers {
 			t.Fatalf("a recovery has started after %s: %t, want %t", step.sql, recovers, step.recovers)
 		}
+	}
+}
+
+// The sequence is raised between the last visit and the recovery, so the table no longer shows the reuse.
+func TestRecoveryIsRefusedIfTheLastVisitSawReusedPositions(t *testing.T) {
+	t.Parallel()
+	const (
+		setBackSQL = `INSERT INTO outbox SELECT FROM generate_series(1, 3); SELECT setval(pg_get_serial_sequence('outbox', 'position'), 1)`
+		raiseSQL   = `SELECT setval(pg_get_serial_sequence('outbox', 'position'), 100)`
+	)
+	changePublication := func(t *testing.T, db *pgtest.DB, r *runner) error {
+		db.Exec(t, `ALTER PUBLICATION events SET (publish = 'insert')`)
+		r.stream.Publication, r.recover = "events", func(ctx context.Context) error {
+			r.stream.Publication = "" // there is no logical slot to search
+			return r.recoverUnstreamed(ctx)
+		}
+		return r.checkComparable(t.Context(), r.acked())
+	}
+	reachUndecodable := func(t *testing.T, _ *pgtest.DB, r *runner) error { return r.RecoverUndecodable(t.Context(), r.acked()) }
+	for name, test := range map[string]struct {
+		setBack bool
+		recover func(*testing.T, *pgtest.DB, *runner) error
+	}{
+		"changed publication": {setBack: true, recover: changePublication},
+		"undecodable change":  {setBack: true, recover: reachUndecodable},
+		"no reused positions": {recover: reachUndecodable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db, r := stalledRunner(t)
+			storedVersionAfterRounds(t, r)
+			if test.setBack {
+				db.Exec(t, setBackSQL)
+				storedVersionAfterRounds(t, r)
+			}
+			db.Exec(t, raiseSQL)
+			err := test.recover(t, db, r)
+			_, started := errors.AsType[*RecoveryStarted](err)
+			refused := err != nil && replication.ClassOf(err) == replication.Human
+			halt := loadCheckpoints(t, &r.cfg, r.link.conn)[0].Halted
+			if started == test.setBack || refused != test.setBack || strings.Contains(halt, "was set back") != test.setBack {
+				t.Errorf("the recovery returned %v, and the halt is %q", err, halt)
+			}
+		})
 	}
 }

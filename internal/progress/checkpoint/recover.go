@@ -114,11 +114,42 @@ func (s *Session) recoverUnstreamed(ctx context.Context) error {
 			return progress.ErrLeaseLost
 		}
 	}
+	if rows, err = s.haltMixed(ctx, rows); err != nil {
+		return err
+	}
 	err = s.startRecovery(ctx, rows, progress.RowsNotStreamed)
 	if s.cfg.store().StoreRefusal(ctx, s.link.conn, rows, err, s.cfg.Log) {
 		s.claimed = false // a halt replaces the row's owner, so Flush would fail
 	}
 	return err
+}
+
+// haltMixed halts the tables that were reusing positions at their last visit, and returns the progress rows as they are then.
+// A recovery observes each table again. If the sequence was raised since the visit, it would find nothing wrong, poll above the
+// checkpoint, and discard the slot's events with reused positions.
+func (s *Session) haltMixed(ctx context.Context, rows []progress.Row) ([]progress.Row, error) {
+	halted := false
+	for _, row := range rows {
+		t := s.tables[row.OID]
+		if t == nil || !t.mixed || row.Halted != "" || !row.HasCheckpoint() {
+			continue
+		}
+		err := s.transact(ctx, func(ctx context.Context) error {
+			stored, err := s.cfg.store().HaltCheckpoint(ctx, s.link.conn, &row, t.reuse)
+			if err == nil && !stored {
+				return progress.ErrLeaseLost
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		halted, s.claimed = true, false // a halt replaces the row's owner, so Flush would fail
+	}
+	if !halted {
+		return rows, nil
+	}
+	return s.load(ctx)
 }
 
 // startRecovery returns a *RecoveryStarted, or why it cannot start.

@@ -27,6 +27,7 @@ type table struct {
 	based bool          // the cursor is true, and may be stored
 	last  int64         // the sequence's value at the last visit
 	mixed bool          // it was below the highest position then
+	reuse string        // the evidence for mixed
 
 	dirty   bool
 	unsaved cursor.Ranges // acknowledged since the last write
@@ -156,7 +157,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
 	case t.mixed: // the stream is unaffected, but see findUncomparable
-		t.warning = raiseSequence(reset.Reason, t.numbered.RaiseSQL())
+		t.reuse, t.warning = reset.Reason, raiseSequence(reset.Reason, t.numbered.RaiseSQL())
 		t.rebase(seen.Last)
 	case reset != nil:
 		t.rewind(reset.Resume)
