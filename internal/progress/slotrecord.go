@@ -62,6 +62,7 @@ type SlotRecord struct {
 	// FailoverUnknown is why a failover could not be examined, which might have explained a slot beyond the limit.
 	FailoverUnknown error
 
+	owner   string
 	history History
 	// replayEnd is where this server stopped replaying WAL, if a relay was running at that point. See ReadFailover.
 	replayEnd pglogrepl.LSN
@@ -105,7 +106,6 @@ func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord
 	if err != nil || !access.canReadState() {
 		return SlotRecord{}, err
 	}
-	var owner string
 	// A row without an owner may come from polling, which had created the slot by filter_until.
 	err = briefly.Run(ctx, conn, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
@@ -113,12 +113,12 @@ func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
 				coalesce(max(owner), '')
 			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker).
-			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &owner)
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &r.owner)
 	})
 	if err != nil {
 		return SlotRecord{}, fmt.Errorf("read %s: %w", s.Table, err)
 	}
-	r.Writable, r.history = r.Writable && !access.standby && access.Check(ToWrite) == nil, parseHistory(owner)
+	r.Writable, r.history = r.Writable && !access.standby && access.Check(ToWrite) == nil, parseHistory(r.owner)
 	return r, nil
 }
 

@@ -26,7 +26,10 @@ type Raised struct {
 // On an idle server, the limit includes this write's own WAL. Otherwise each write would
 // require the next. What is left of the margin is too small for an event and a new slot.
 const limitSQL = `greatest(slot_seen, $2::text::pg_lsn, CASE WHEN pg_current_wal_insert_lsn() <= $2::text::pg_lsn + 40
-	THEN $2::text::pg_lsn + (pg_column_size(p.*) + 192) END)`
+	THEN $2::text::pg_lsn + ` + idleMarginSQL + ` END)`
+
+// idleMarginSQL is the most by which the limit in a progress row p is ahead of what Kafka has acknowledged.
+const idleMarginSQL = `(pg_column_size(p.*) + 192)`
 
 // RaiseLimit stores a limit of at least acked in one of the owner's rows. The slot may be confirmed up to
 // it once the caller's transaction has committed. It returns ErrLeaseLost if the owner has no row.

@@ -355,6 +355,8 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 			return true, err
 		}
 	}
+	delivered := s.deliveredUntil(ctx, f)
+	from.Confirmed = max(from.Confirmed, delivered)
 	if err := s.link.Start(ctx, from.Confirmed); err != nil {
 		s.relink(ctx) // a failed START leaves the connection in an unclear state
 		if replication.Reason(err) == repair.ReasonSlotActive {
@@ -378,6 +380,9 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	at := pglogrepl.LSN(f.Slot.ConfirmedFlushLSN)
 	if last.Confirmed != 0 && at > max(last.Confirmed, f.record.Limit) {
 		s.report.SlotMoved(s.cfg.Slot, last.Confirmed, at)
+	}
+	if err := s.skipDelivered(at, delivered); err != nil {
+		return true, err
 	}
 	s.noteUnchecked(f, at)
 	from.Confirmed = max(from.Confirmed, at)

@@ -1,0 +1,42 @@
+package source
+
+import (
+	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// A slot belongs to one server. The relay connects only to the current primary, so it can neither see nor drop
+// the slot that a former primary has kept.
+
+const staleSlotLink = "docs/postgresql.md#a-slot-that-stays-behind"
+
+var _ progress.StaleSlotReporter = (*reporter)(nil)
+
+// dropOnStandbySQL does nothing on a primary, and spares the synchronized copy of a failover slot.
+// It reads the column synced through JSON, because that exists only from PostgreSQL 17 on.
+func dropOnStandbySQL(slot string) string {
+	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s WHERE slot_name = " + replication.Literal(slot) +
+		" AND pg_is_in_recovery() AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true'"
+}
+
+// slotMayRemain is called when a recovery starts because this server has no slot.
+func (r *reporter) slotMayRemain(slot string) {
+	r.log.Warn().Str("statement", dropOnStandbySQL(slot)).Str("see", staleSlotLink).
+		Msg("after a switchover, drop the slot on the former primary: run this statement there once it is a standby server; " +
+			"that slot retains WAL, and can keep this server from vacuuming its catalogs")
+}
+
+// SkippedDelivered implements progress.StaleSlotReporter.
+func (r *reporter) SkippedDelivered(slot string, from, to pglogrepl.LSN) {
+	r.log.Warn().Str("slot", slot).Stringer("from", from).Stringer("to", to).Str("see", staleSlotLink).
+		Msg("skipping the slot's events that were delivered from another server before this one was promoted; " +
+			"new events wait while PostgreSQL reads the old WAL; check whether that server has kept a slot too")
+}
+
+// MayReplay implements progress.StaleSlotReporter.
+func (r *reporter) MayReplay(slot string, cause error) {
+	r.log.Warn().Err(cause).Str("slot", slot).Str("see", staleSlotLink).
+		Msg("cannot tell whether the slot's events were delivered from another server; sending them all, which may cause duplicates")
+}
