@@ -122,9 +122,14 @@ func TestStandbyThatKafkaRejectsIsUnavailable(t *testing.T) {
 	s.config.Brokers = []string{secured}
 	s.config.Options = embedded.With(s.config.Options,
 		"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.username", "relay", "sasl.password", "wrong")
-	awaitProbe(t, embedded.Start(t, s.config), "/availablez", http.StatusServiceUnavailable, "standby cannot take over: connect to Kafka")
+	rejected := embedded.Start(t, s.config)
+	awaitProbe(t, rejected, "/availablez", http.StatusServiceUnavailable, "standby cannot take over: connect to Kafka")
+	gauge := `outbox_relay_available{slot="` + s.config.Options["slot.name"] + `"} `
+	awaitProbe(t, rejected, "/metrics", http.StatusOK, gauge+"0")
 	s.config.Options["sasl.password"] = "right"
-	awaitProbe(t, embedded.Start(t, s.config), "/availablez", http.StatusOK, "ok")
+	accepted := embedded.Start(t, s.config)
+	awaitProbe(t, accepted, "/availablez", http.StatusOK, "ok")
+	awaitProbe(t, accepted, "/metrics", http.StatusOK, gauge+"1")
 }
 
 func TestRunErrorsHaveClasses(t *testing.T) {

@@ -46,10 +46,12 @@ groups:
           description: Events are not being delivered. /readyz and the log give the reason.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
 
+      # The term with outbox_relay_ready covers older releases, which do not export outbox_relay_available.
       - alert: OutboxRelayDegraded
         expr: |
           (
             avg_over_time(up{job="outbox-relay"}[3m]) <= 0.5
+            or avg_over_time(outbox_relay_available[3m]) <= 0.5
             or avg_over_time(outbox_relay_ready[3m]) <= 0.5
               unless ignoring (phase) avg_over_time(outbox_relay_phase{phase="waiting_for_slot"}[3m]) > 0.5
           )

@@ -28,6 +28,16 @@ func target(labels, up, ready string) map[string]string {
 	return series
 }
 
+// member returns the series of a relay that is either ready or a standby, and passes /availablez while available is 1.
+func member(instance, up, ready, standby, available string) map[string]string {
+	labels := fmt.Sprintf("instance=%q", instance)
+	own := `job="outbox-relay",slot="outbox_relay",` + labels
+	return join(target(labels, up, ready), map[string]string{
+		"outbox_relay_phase{" + own + `,phase="waiting_for_slot"}`: standby,
+		"outbox_relay_available{" + own + "}":                      available,
+	})
+}
+
 func join(all ...map[string]string) map[string]string {
 	joined := map[string]string{}
 	for _, series := range all {
@@ -66,6 +76,28 @@ func outages() map[string]outage {
 		"a restart of one minute": {series: target(billing, "1x20 0x3 1x220", "1x20 stale _x3 1x220")},
 		"a rollout": {
 			series: join(target(billing, ends, ends), target(`namespace="billing",instance="c"`, "_x19 1x221", "_x19 0 0 1x219")),
+		},
+		"a rollout of a leader and a standby": {
+			series: join(
+				member("a", "1x24 stale", "1x22 0 0 stale", "0x24 stale", "1x22 0 0 stale"),
+				member("b", ends, "0x20 stale", ends, ends),
+				member("c", "_x18 1x222", "_x18 0x5 1x216", "_x18 0 1x4 0x216", "_x18 0 0 1x3 0 1x215"),
+				member("d", "_x21 1x219", "_x21 0x219", "_x21 0 1x218", "_x21 0 0 1x217")),
+		},
+		"a handover during two minutes without Kafka": {
+			series: join(
+				member("a", always, fails, "0x22 1x218", "1x20 0x8 1x211"),
+				member("b", always, "0x22 1x218", "1x22 0x218", "1x21 0 1x218")),
+		},
+		"a standby cannot take over": {
+			series: join(member("a", always, always, never, always), member("b", always, never, always, fails)),
+			from:   17,
+			firing: []string{"OutboxRelayDegraded"},
+		},
+		"a standby is available for single scrapes": {
+			series: join(member("a", always, always, never, always), member("b", always, never, always, luckyScrapes("1", "0x9"))),
+			from:   18,
+			firing: []string{"OutboxRelayDegraded"},
 		},
 		"one deployment stops": {
 			series: withShop(target(billing, fails, ends)),

@@ -50,6 +50,7 @@ func withSlot(reg prometheus.Registerer, slot string) prometheus.Registerer {
 func RegisterAll(reg prometheus.Registerer) {
 	NewMetrics(reg, "", DefaultMaxTopics)
 	RegisterGauges(reg, "", func() Status { return Status{} })
+	RegisterAvailable(reg, "", func() error { return nil })
 	RegisterProducerStats(reg, "", func() kafka.Stats { return kafka.Stats{} })
 }
 
