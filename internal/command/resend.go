@@ -1,18 +1,14 @@
 package command
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/mattn/go-isatty"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
@@ -89,8 +85,6 @@ func deadLettersError(s *settings.Settings, result relay.Resent) error {
 		dead.Total, result.Delivered+dead.Total, s.Kafka.DeadLetters.Topic, dead.LastReason, unsendableAdvice)
 }
 
-var errUnconfirmed = errors.New("nothing was sent; answer yes, or add -resend.confirm")
-
 // confirmResend prints the preview, and returns nil if there is nothing to send or it is wanted.
 func confirmResend(ctx context.Context, s *settings.Settings, p daemon.Process, preview string, sends bool) error {
 	if _, err := io.WriteString(p.Stdout, preview); err != nil {
@@ -99,8 +93,8 @@ func confirmResend(ctx context.Context, s *settings.Settings, p daemon.Process, 
 	if !sends || s.Resend.Confirmed {
 		return nil
 	}
-	if !ask(ctx, "Resend them? (yes/no) ") {
-		return daemon.Configuration(errUnconfirmed)
+	if err := askTerminal(ctx); err != nil {
+		return daemon.Configuration(err)
 	}
 	return nil
 }
@@ -158,23 +152,4 @@ func describeResendOrder(s *settings.Settings, preview relay.Preview) string {
 		return "They are sent in the order of " + position + ". Rows older than that column all have position 0 and " + unordered
 	}
 	return "They are sent in the order of " + cmp.Or(preview.OrderBy, position) + ".\n"
-}
-
-// ask puts a question to the terminal. Anything but yes is a no: another answer, none before ctx is
-// done, and no terminal.
-func ask(ctx context.Context, question string) (yes bool) {
-	if !isatty.IsTerminal(os.Stdin.Fd()) {
-		return false
-	}
-	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0) // unlike the standard input, it can be closed while it is read
-	if err != nil {
-		return false
-	}
-	defer tty.Close()                                      //nolint:errcheck // only the answer matters
-	defer context.AfterFunc(ctx, func() { tty.Close() })() //nolint:errcheck // it only interrupts the read
-	if _, err := io.WriteString(tty, question); err != nil {
-		return false
-	}
-	answer, err := bufio.NewReader(tty).ReadString('\n')
-	return err == nil && strings.EqualFold(strings.TrimSpace(answer), "yes")
 }
