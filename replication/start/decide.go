@@ -111,7 +111,11 @@ func (j *judge) moreSenders() error {
 	if replication.Reason(j.Refused) != repair.ReasonTooManyConnections {
 		return j.Refused
 	}
-	return raiseLimit(j.Refused, "max_wal_senders", j.Senders.Most+1+spare)
+	procedure := raiseLimit(j.Refused, "max_wal_senders", j.Senders.Most+1+spare)
+	if j.Senders.Most > 0 {
+		procedure.Steps = slices.Insert(procedure.Steps, 0, findIdleWalsenders)
+	}
+	return procedure.Problem()
 }
 
 // slot judges the slot, or whether a missing one may be made.
@@ -217,7 +221,7 @@ func (j *judge) mayMakeSlot() error {
 		return nil
 	}
 	full := replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need)
-	return raiseLimit(full, "max_replication_slots", j.Slots.Used+need+spare, "Drop a slot only if its owner confirms that it is unused; otherwise raise the limit")
+	return raiseLimit(full, "max_replication_slots", j.Slots.Used+need+spare, "Drop a slot only if its owner confirms that it is unused; otherwise raise the limit").Problem()
 }
 
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -14,6 +15,12 @@ func incidents() map[string]change {
 	onlyMessages := func(w *world) { w.Config.Tables.None, w.Facts.Tables = true, nil }
 	shardAt := func(at LSN) change {
 		return func(w *world) { w.shards.slots = map[string]*Slot{"s_0_of_2": {ConfirmedFlushLSN: at}} }
+	}
+	noWalsender := func(limit int) change {
+		return func(w *world) {
+			w.Senders = Usage{Used: limit, Most: limit}
+			w.Refused = replication.Transient.Problem(repair.ReasonTooManyConnections, "number of requested standby connections exceeds max_wal_senders (currently %d)", limit)
+		}
 	}
 	return map[string]change{
 		"slot-missing":                       all(numbered, noSlot, had),
@@ -30,6 +37,8 @@ func incidents() map[string]change {
 		"slot-read-by-another-program":       all(moved, held),
 		"slot-without-position":              slot(func(s *Slot) { s.ConfirmedFlushLSN = 0 }),
 		"no-free-slot":                       all(fresh, func(w *world) { w.Slots.Used = 10 }),
+		"no-free-walsender":                  noWalsender(10),
+		"walsenders-disabled":                noWalsender(0),
 		"wal-level":                          func(w *world) { w.Settings["wal_level"] = "replica" },
 		"snapshot-unfinished":                marker,
 		"marker-of-another-program":          all(markerAt(70), func(w *world) { w.record.Writable = true }),

@@ -76,8 +76,8 @@ const (
 )
 
 // raiseLimit advises a higher max_wal_senders or max_replication_slots.
-func raiseLimit(cause error, setting string, value int, details ...string) error {
-	procedure := repair.Procedure{
+func raiseLimit(cause error, setting string, value int, details ...string) *repair.Procedure {
+	return &repair.Procedure{
 		Cause:   cause,
 		Details: details,
 		Steps: []repair.Step{
@@ -86,5 +86,9 @@ func raiseLimit(cause error, setting string, value int, details ...string) error
 		},
 		Link: serverSettingsGuide,
 	}
-	return procedure.Problem()
 }
+
+// findIdleWalsenders may spare the operator a restart. It has no statement, because a program would
+// execute that as the repair, and only the operator knows which connections are abandoned.
+var findIdleWalsenders = repair.Do("First look for idle walsenders, which a proxy can leave behind: as an administrator, query pg_stat_activity for " +
+	"backend_type = 'walsender' AND state = 'idle'. End the abandoned ones with pg_terminate_backend(pid), and continue only if too few are free")
