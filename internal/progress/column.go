@@ -38,8 +38,8 @@ func (row *Row) CountsRival(ctx context.Context, conn *pgx.Conn, t *cursor.Table
 	}
 	// The setup starts after the last existing row, and a relay that has caught up stays there. So the next row is newer than the progress.
 	var older bool
-	err = conn.QueryRow(ctx, t.SQL(`SELECT (SELECT age(xmin) > age($2::xid) FROM $outbox WHERE $position > $1::int8 ORDER BY $position LIMIT 1) IS true`),
-		row.Done, row.XID).Scan(&older)
+	err = conn.QueryRow(ctx, t.SQL(`SELECT (SELECT $older FROM $outbox WHERE $position > $1::int8 ORDER BY $position LIMIT 1) IS true`,
+		"$older", dbstate.AgeSQL("xmin")+" > "+dbstate.AgeSQL("$2::xid")), row.Done, row.XID).Scan(&older)
 	if err != nil {
 		return false, fmt.Errorf("compare %s with its progress: %w", t.Name, err)
 	}

@@ -90,7 +90,7 @@ func (d *Database) slotDelivery(ctx context.Context, conn *pgx.Conn) (delivery, 
 		return delivery{pending: nonePending}, nil
 	}
 	// A slot never again decodes a transaction that is older than its catalog_xmin.
-	return delivery{pending: "age(xmin) <= age(" + replication.Literal(horizon) + "::xid)", running: active}, nil
+	return delivery{pending: dbstate.AgeSQL("xmin") + " <= age(" + replication.Literal(horizon) + "::xid)", running: active}, nil
 }
 
 // pollingBacklog follows the rows that were undelivered at the first check.

@@ -30,7 +30,12 @@ type outboxes struct {
 
 func newOutboxes(t *testing.T) *outboxes {
 	t.Helper()
-	o := &outboxes{DB: pgtest.NewDB(t), onQuery: func(string) error { return nil }}
+	return outboxesIn(t, pgtest.NewDB(t))
+}
+
+func outboxesIn(t *testing.T, db *pgtest.DB) *outboxes {
+	t.Helper()
+	o := &outboxes{DB: db, onQuery: func(string) error { return nil }}
 	for _, table := range []string{"a", "b"} {
 		o.Exec(t, fmt.Sprintf(`CREATE TABLE %[1]s (id text, aggregatetype text, aggregateid text, payload text, position bigserial PRIMARY KEY);
 			INSERT INTO %[1]s SELECT '%[1]s' || n, 'order', 'key', '' FROM generate_series(1, 2) n`, table))

@@ -40,7 +40,7 @@ func (t *topic) precedes(older, newer *event) bool {
 		return false
 	case bothOriginal && older.arrival > newer.arrival:
 		// If the transaction ids contradict the ranks too, the ranks are wrong, as after a sequence was set back.
-		return int32(older.txn-newer.txn) < 0
+		return older.txn < newer.txn
 	}
 	return true
 }

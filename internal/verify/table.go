@@ -32,7 +32,7 @@ type Table struct {
 }
 
 // insertOrder approximates the order of insertion from system columns.
-const insertOrder = "age(xmin) DESC, cmin::text::bigint, ctid"
+const insertOrder = dbstate.OldestFirstSQL + ", cmin::text::bigint, ctid"
 
 // orderBy is the best known order for sending the rows.
 func (t *Table) orderBy() string {
@@ -53,8 +53,11 @@ func (t *Table) rankSQL() string {
 	case t.PositionColumn != "":
 		return "coalesce(" + t.PositionColumn + ", 0)"
 	}
-	return "-age(xmin)::int8"
+	return "-" + dbstate.AgeSQL("xmin")
 }
+
+// txnSQL is Row.Txn. Unlike xmin, it does not wrap around among the rows of a snapshot.
+var txnSQL = "4294967295 - " + dbstate.AgeSQL("xmin")
 
 // createdSQL is 0 for a time that cannot be the time of an insert, such as NULL or tomorrow.
 func (t *Table) createdSQL() string {

@@ -10,11 +10,11 @@ import (
 // A link in pg_inherits is older than all of a table's changes in the slot in two cases. Either it predates the
 // slot's catalog_xmin, or it was created with the table. The catalog row of a system column tells which transaction
 // created the table, because no later DDL updates that row.
-const partitionsInSlotSQL = `WITH RECURSIVE partitions (root, member) AS (
+var partitionsInSlotSQL = `WITH RECURSIVE partitions (root, member) AS (
 		SELECT start, start FROM unnest($1::oid[]) start
 		UNION SELECT partitions.root, link.inhrelid FROM partitions
 			JOIN pg_catalog.pg_inherits link ON link.inhparent = partitions.member
-		WHERE age(link.xmin) > (SELECT age(catalog_xmin) FROM pg_catalog.pg_replication_slots WHERE slot_name = $2::text)
+		WHERE ` + AgeSQL("link.xmin") + ` > (SELECT age(catalog_xmin) FROM pg_catalog.pg_replication_slots WHERE slot_name = $2::text)
 			OR link.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = link.inhrelid AND attnum = -1))
 	SELECT root, member FROM partitions WHERE member <> root`
 

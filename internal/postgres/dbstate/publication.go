@@ -67,13 +67,14 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, name string) (found *P
 	l.add(&p.ViaRoot, "p.pubviaroot")
 	l.flag(&p.Owned, "pg_has_role(p.pubowner, 'USAGE')")
 	l.add(&p.Comment, "coalesce(obj_description(p.oid, 'pg_publication'), '')")
-	l.add(&p.Age, "age(p.xmin)")
+	l.add(&p.Age, AgeSQL("p.xmin"))
 	l.add(&listed, relations+")")
 	major := Major(conn.PgConn().ParameterStatus("server_version"))
 	if major >= filterMajor {
 		l.add(&limited, "coalesce("+limitsSQL+", '{}')")
+		// An entry that is 2^31 transactions old predates every change in a slot, but its id would compare as a later one.
 		l.add(&listedBy, `(SELECT coalesce(jsonb_object_agg(r.prrelid, r.xmin::text::int8), '{}')::text
-			FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid)`)
+			FROM pg_catalog.pg_publication_rel r WHERE r.prpubid = p.oid AND `+AgeSQL("r.xmin")+` < 2147483648)`)
 		l.add(&p.schemas, `ARRAY(SELECT n.nspname::text FROM pg_catalog.pg_publication_namespace s
 			JOIN pg_catalog.pg_namespace n ON n.oid = s.pnnspid WHERE s.pnpubid = p.oid)`)
 	}
@@ -131,7 +132,7 @@ type Entry struct {
 
 	columns   []string // nil without a column list
 	generated bool
-	listedBy  uint32 // 0 if the table cannot have a column list
+	listedBy  uint32 // 0 if the table cannot have a column list, or if its entry is older than any slot's changes
 }
 
 // Entry judges a relation from Relations. A nil publication publishes nothing.

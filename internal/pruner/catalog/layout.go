@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -37,7 +38,7 @@ type child struct {
 // command that wrote the system columns: ATTACH and DETACH rewrite the former, and nothing rewrites the latter.
 // Rows with an xmax are not trusted, because their cmin is overwritten. The leaf must also have its first
 // file node, name and schema.
-const layoutSQL = `WITH RECURSIVE down(root, rel, print, ground, born) AS (
+var layoutSQL = `WITH RECURSIVE down(root, rel, print, ground, born) AS (
 		SELECT root, root, '', '', true FROM unnest($1::oid[]) root
 	UNION ALL
 		SELECT down.root, c.oid, i.inhparent || '/' || i.xmin::text || ' ' || down.print, 'c' || c.xmin::text || '/' || n.xmin::text || ' ' || down.ground,
@@ -50,7 +51,7 @@ const layoutSQL = `WITH RECURSIVE down(root, rel, print, ground, born) AS (
 	)
 	SELECT down.root, c.oid, n.nspname::text, c.relname::text, n.oid, c.relispartition, c.xmin::text || '/' || n.xmin::text,
 		c.relkind::text || c.relpersistence::text, down.print, down.ground, coalesce(pg_catalog.pg_relation_filenode(c.oid), 0),
-		CASE WHEN down.born AND c.oid <> down.root AND c.xmin = a.xmin AND pg_catalog.age(n.xmin) >= pg_catalog.age(a.xmin)
+		CASE WHEN down.born AND c.oid <> down.root AND c.xmin = a.xmin AND ` + dbstate.AgeSQL("n.xmin") + ` >= ` + dbstate.AgeSQL("a.xmin") + `
 			AND pg_catalog.pg_relation_filenode(c.oid) = c.oid THEN a.xmin::text::int8 ELSE 0 END
 	FROM down JOIN pg_catalog.pg_class c ON c.oid = down.rel JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attname = 'tableoid'

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -138,7 +139,7 @@ type Coverage struct {
 func (c Coverage) WrittenSinceSQL() string {
 	var conditions []string
 	for _, row := range c.rows {
-		conditions = append(conditions, fmt.Sprintf("pg_catalog.age(xmin) < pg_catalog.age('%d'::xid)", row.xmin))
+		conditions = append(conditions, dbstate.AgeSQL("xmin")+" < "+dbstate.AgeSQL(fmt.Sprintf("'%d'::xid", row.xmin)))
 	}
 	return strings.Join(conditions, " AND ")
 }
