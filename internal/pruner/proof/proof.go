@@ -41,7 +41,7 @@
 // # What would break it, and what is done
 //
 //   - Transaction numbers in a row have 32 bits. Comparisons are made within 2^31 of now; older parts of ranges are
-//     not used (Ledger.Proven). A row that outlives 2^31 transactions could be taken for a young one: the caller looks for such
+//     not used (Ledger.Proven, Ledger.Before). A row that outlives 2^31 transactions could be taken for a young one: the caller looks for such
 //     rows every 2^30 transactions (Ledger.CheckDue) and stops if there is one.
 //   - A rewrite of the table (ALTER TABLE, VACUUM FULL, pg_repack) may give rows new numbers. It changes the relation's
 //     file node, which is part of Leaf.Print: what was there before it is unproven from then on.
@@ -103,7 +103,7 @@ func (l *Ledger) ProvenWith(row RowEvidence) string {
 		}
 		proven := []string{anyOf(confirmed) + l.sinceRewrites()}
 		if positioned, ok := row.Positioned[name]; ok {
-			proven = append(proven, positioned+" AND "+l.Confirmed().Before())
+			proven = append(proven, positioned+" AND "+l.Before(l.Confirmed()))
 		}
 		all = append(all, anyOf(proven))
 	}
@@ -174,7 +174,14 @@ func (l *Ledger) reachable(x XID) XID {
 	return x
 }
 
-// Before is SQL that holds for rows in reach with numbers below x.
+// Before is SQL that holds for rows in reach with numbers below x, however old x is. A stored number never advances,
+// and once it is out of reach, the 2^31 numbers below it end in the same 32 bits as those of the newest rows.
+func (l *Ledger) Before(x XID) string {
+	oldest := l.reachable(0)
+	return oldest.between(max(x, oldest))
+}
+
+// Before is SQL that holds for rows in reach with numbers below x, which must be from the current pass. See Ledger.Before.
 func (x XID) Before() string {
 	if x < reach { // no number has wrapped yet
 		return fmt.Sprintf("(xmin::text::int8 < %d)", uint64(x))

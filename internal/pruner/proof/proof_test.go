@@ -51,8 +51,28 @@ func TestProvenInSQL(t *testing.T) {
 		if ask(condition, known+1) {
 			t.Fatal("a row of an unknown leaf is proven")
 		}
+		if got := ask(l.Before(to), known); got != (row < to) {
+			t.Fatalf("seed %d: row %d before %d, newest %d: %v", seed, row, to, newest, got)
+		}
 		if got := ask(to.Before(), known); got != (row < to) && to-row < reach {
 			t.Fatalf("seed %d: row %d before %d: %v", seed, row, to, got)
+		}
+	}
+}
+
+// While a relay is down, the newest mark does not advance.
+func TestOldMarkProvesNoNewRowByItsPosition(t *testing.T) {
+	t.Parallel()
+	conn := pgtest.NewDB(t).Connect(t)
+	oid := relation(t, conn, "outbox")
+	const newest = 7 << 30
+	for mark, want := range map[proof.XID]bool{newest: true, newest - 3<<30: false} {
+		l := &proof.Ledger{Slots: map[string]*proof.Slot{"a": {}}, Leaves: map[uint32]proof.Leaf{oid: {Node: oid}}, Marks: []proof.Mark{{To: mark}}, Newest: newest}
+		sql := fmt.Sprintf(`SELECT %s FROM (SELECT '%d'::text::xid AS xmin, %d::oid AS tableoid) t`,
+			l.ProvenWith(proof.RowEvidence{Positioned: map[string]string{"a": "true"}}), uint32((newest-1)%(1<<32)), oid)
+		var got bool
+		if err := conn.QueryRow(t.Context(), sql).Scan(&got); err != nil || got != want {
+			t.Errorf("with a mark at %d: got %v (%v), want %v", mark, got, err, want)
 		}
 	}
 }

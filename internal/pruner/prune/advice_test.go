@@ -2,14 +2,11 @@ package prune_test
 
 import (
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
-	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -44,37 +41,9 @@ func TestRemedyForInvalidStateKeepsUndeliveredRows(t *testing.T) {
 	r.want("")
 }
 
-// skipTransactions moves the rig's own server more than 2^31 transactions ahead.
-func (r *rig) skipTransactions() {
-	r.t.Helper()
-	const next = "2148532224" // 2^31 + 2^20, the start of a segment of pg_xact
-	server := r.db.Server
-	r.exec(`VACUUM FREEZE`)
-	account, err := pgserver.Credential()
-	if err == nil {
-		err = server.Stop(r.ctx(), pgserver.Fast)
-	}
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	reset := exec.CommandContext(r.ctx(), filepath.Join(server.Binaries().Dir, "pg_resetwal"), "-x", next, "-u", next, server.DataDir())
-	reset.Dir, reset.SysProcAttr = server.DataDir(), &syscall.SysProcAttr{Credential: account}
-	if output, err := reset.CombinedOutput(); err != nil {
-		r.t.Fatalf("pg_resetwal: %v\n%s", err, output)
-	}
-	if err := server.Start(r.ctx()); err != nil {
-		r.t.Fatal(err)
-	}
-	r.conn = r.db.Connect(r.t)
-}
-
 func TestRemedyForWraparoundKeepsDeadLettersAndUndeliveredRows(t *testing.T) {
 	t.Parallel()
-	server := pgtest.New(t, pgserver.Config{Settings: map[string]string{"autovacuum": "off"}})
-	if _, err := exec.LookPath(filepath.Join(server.Binaries().Dir, "pg_resetwal")); err != nil {
-		t.Skip("this build of PostgreSQL has no pg_resetwal")
-	}
-	r := anyRig(t, pgtest.CreateDB(t, server), keyedDDL)
+	r := anyRig(t, pgtest.CreateDB(t, pgtest.NewSkippable(t)), keyedDDL)
 	r.exec(progressDDL)
 	r.exec(`INSERT INTO outbox_relay (name, outbox, mode, done, start_position) VALUES ($1, 'outbox', 'polling', 0, 0)`, r.slot)
 	r.writeKeys("a b c d")
