@@ -28,7 +28,7 @@ func TestDocumentedSQL(t *testing.T) {
 		names = append(names, string(m[1]))
 		tb.db.Exec(t, string(m[2]))
 	}
-	if want := []string{"write", "constraint", "sequence", "delete", "once"}; !slices.Equal(names, want) {
+	if want := []string{"write", "constraint", "sequence", "restore", "delete", "once"}; !slices.Equal(names, want) {
 		t.Fatalf("the document has %q, want %q", names, want)
 	}
 	must(t, "wait for the events", tb.seen.WaitIDs(wait.Context(t, patience), 3)) // one of which is in no table any more
