@@ -25,12 +25,15 @@ type setup struct {
 	position bool // the outbox has a position column, so the relay can read a gap from it
 	polls    bool
 	sync     bool // commits wait for the standby
+	deletes  bool // the writers delete their rows
+	ownRole  bool // the relay is not the superuser
 	slot     slotKind
 	options  []string
 }
 
 var (
-	recovery              = setup{name: "recovery", position: true, slot: ignoredSlot, options: []string{"-slot.recover"}}
+	recovery              = setup{name: "recovery", position: true, options: []string{"-slot.recover"}}
+	recoveryIgnoredSlot   = setup{name: "recovery with an ignored slot", position: true, slot: ignoredSlot, options: []string{"-slot.recover"}}
 	recoveryPermanentSlot = setup{name: "recovery with a permanent slot", position: true, slot: permanentSlot, options: []string{"-slot.recover"}}
 	polling               = setup{name: "polling", position: true, polls: true, options: []string{"-mode", "polling"}}
 	onlyFailoverSlot      = setup{name: "failover slot", slot: failoverSlot, options: []string{"-slot.failover"}}
@@ -44,7 +47,7 @@ func (s setup) copiesSlot() bool { return s.slot == permanentSlot || s.slot == f
 // says. In both cases, no event is missing in the end.
 func TestFailover(t *testing.T) {
 	t.Parallel()
-	for _, s := range []setup{recovery, recoveryPermanentSlot, polling, onlyFailoverSlot, onlyPermanentSlot, unprotected} {
+	for _, s := range []setup{recovery, recoveryIgnoredSlot, recoveryPermanentSlot, polling, onlyFailoverSlot, onlyPermanentSlot, unprotected} {
 		t.Run(s.name, func(t *testing.T) {
 			r := newRig(t, s)
 			r.install(t)
@@ -104,16 +107,11 @@ func (r *rig) recoverManually(t *testing.T) {
 func (r *rig) dropSlot(t *testing.T) {
 	t.Helper()
 	primary := r.cluster.Primary(t)
-	dropSlotOn(t, primary, "true")
+	primary.AwaitTrue(t, "the slot is dropped",
+		"SELECT count(pg_drop_replication_slot(slot_name)) >= 0 FROM pg_replication_slots WHERE slot_name = '"+slot+"'")
 	if r.slot == permanentSlot {
 		primary.AwaitTrue(t, "Patroni has recreated the slot", slotWhere("confirmed_flush_lsn IS NOT NULL AND NOT active"))
 	}
-}
-
-func dropSlotOn(t *testing.T, node *patroni.Node, condition string) {
-	t.Helper()
-	node.AwaitTrue(t, "the slot is dropped",
-		"SELECT count(pg_drop_replication_slot(slot_name)) >= 0 FROM pg_replication_slots WHERE slot_name = '"+slot+"' AND "+condition)
 }
 
 // awaitStandbyReady waits until the standby may be promoted: it has all WAL up to now, and
@@ -154,11 +152,12 @@ func (r *rig) switchover(t *testing.T) {
 
 // dropStaleSlot is the documented step for a former primary with a failover slot, whose own
 // slot would keep the new primary's from being synchronized. An unprotected relay would
-// resume from such a slot after a switch back, instead of meeting a missing one.
+// resume from such a slot after a switch back, instead of meeting a missing one. With slot
+// recovery, an ignored slot stays, so that the relay meets it again.
 func (r *rig) dropStaleSlot(t *testing.T) {
 	t.Helper()
 	if r.slot == failoverSlot || r.slot == ignoredSlot && !r.position {
-		dropSlotOn(t, r.cluster.Standby(t), "pg_is_in_recovery() AND NOT synced")
+		r.dropSlotOnStandby(t)
 	}
 }
 
@@ -218,9 +217,12 @@ func (r *rig) invalidateSlot(t *testing.T) {
 		awaitReplayed(t, primary, standby)
 	}
 	primary.Exec(t, "CHECKPOINT")
-	if r.slot == permanentSlot {
+	switch r.slot {
+	case permanentSlot:
 		primary.AwaitTrue(t, "Patroni has replaced the slot", slotWhere("confirmed_flush_lsn > '"+start+"' AND wal_status <> 'lost' AND NOT active"))
-	} else {
+	case unmanagedSlot:
+		primary.AwaitTrue(t, "the slot is invalidated, or Patroni has dropped it", "SELECT NOT ("+slotWhere("wal_status <> 'lost'")+")")
+	default:
 		primary.AwaitTrue(t, "the slot is invalidated", slotWhere("wal_status = 'lost'"))
 	}
 }

@@ -65,7 +65,7 @@ func (r *rig) install(t *testing.T) {
 	if !r.position {
 		must(t, load.CreateTable(t.Context(), r.cluster.PrimaryDSN()))
 	}
-	r.launch(t, "-setup").MustEnd(t, 0)
+	r.setUp(t)
 	r.cluster.Primary(t).Exec(t, ledgerSQL)
 	if r.slot == ignoredSlot || r.slot == failoverSlot {
 		r.cluster.Edit(t, patroni.Slots{Ignored: []patroni.Slot{logicalSlot}})
@@ -86,10 +86,30 @@ func slotWhere(condition string) string {
 	return "SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '" + slot + "' AND " + condition + ")"
 }
 
+// relayDSN lists both nodes.
+func (r *rig) relayDSN() string {
+	if r.ownRole {
+		return strings.Replace(r.cluster.DSN(), "//postgres@", "//outbox_relay@", 1)
+	}
+	return r.cluster.DSN()
+}
+
+func (r *rig) args(extra ...string) []string {
+	return slices.Concat([]string{"-database.url", r.relayDSN(), "-bootstrap.servers", r.bootstrap}, r.options, extra)
+}
+
+func (r *rig) setUp(t *testing.T) {
+	t.Helper()
+	config := procs.Config{Args: r.args("-setup")}
+	if r.ownRole {
+		config.Env = []string{"OUTBOX_RELAY_SETUP_URL=" + r.cluster.PrimaryDSN()}
+	}
+	proctest.Launch(t, config).MustEnd(t, 0)
+}
+
 func (r *rig) launch(t *testing.T, extra ...string) *proctest.Relay {
 	t.Helper()
-	args := []string{"-database.url", r.cluster.DSN(), "-bootstrap.servers", r.bootstrap}
-	return proctest.Launch(t, procs.Config{Args: slices.Concat(args, r.options, extra)})
+	return proctest.Launch(t, procs.Config{Args: r.args(extra...)})
 }
 
 func (r *rig) start(t *testing.T) {
@@ -109,7 +129,7 @@ func (r *rig) prune(t *testing.T) {
 func (r *rig) newLoad(rows int, perSecond float64) *load.Load {
 	return load.New(load.Config{
 		DSN: r.cluster.PrimaryDSN(), Writers: 2, MaxRows: 5, Keys: 20, AggregateTypes: []string{aggregateType},
-		RollbackShare: 0.1, Rows: rows, RowsPerSecond: perSecond,
+		RollbackShare: 0.1, Rows: rows, RowsPerSecond: perSecond, DeleteRows: r.deletes,
 	})
 }
 

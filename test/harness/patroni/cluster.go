@@ -38,6 +38,7 @@ type Cluster struct {
 	etcdAddr   string
 	credential *syscall.Credential
 	reaper     *child.Reaper
+	cycles     int // the number of calls of AwaitCycle
 }
 
 // Start returns a cluster with a primary and a streaming standby.
@@ -164,7 +165,24 @@ func (c *Cluster) Edit(t testing.TB, slots Slots) {
 	t.Helper()
 	body, err := json.Marshal(slots)
 	must(t, err)
-	must(t, request(wait.Context(t, timeout), http.MethodPatch, c.Primary(t).apiAddr, "/config", body))
+	c.Patch(t, body)
+}
+
+// Patch is Edit for any JSON object, in which null removes an entry.
+func (c *Cluster) Patch(t testing.TB, change json.RawMessage) {
+	t.Helper()
+	must(t, request(wait.Context(t, timeout), http.MethodPatch, c.Primary(t).apiAddr, "/config", change))
+}
+
+// AwaitCycle waits until each node has completed a cycle with the current configuration. Patroni reports no such event, but it
+// applies changed parameters only after the cycle that has read them, so this changes one.
+func (c *Cluster) AwaitCycle(t testing.TB) {
+	t.Helper()
+	c.cycles++
+	c.Patch(t, fmt.Appendf(nil, `{"postgresql": {"parameters": {"test.cycle": "%d"}}}`, c.cycles))
+	for _, node := range c.nodes {
+		node.AwaitTrue(t, node.Name+" has completed a cycle", fmt.Sprintf("SELECT current_setting('test.cycle') = '%d'", c.cycles))
+	}
 }
 
 // Await waits until check returns nil. It polls slowly, because Patroni's API is expensive.
