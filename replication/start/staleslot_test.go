@@ -30,9 +30,9 @@ func (e *staleSlotEvents) SkippedDelivered(string, pglogrepl.LSN, pglogrepl.LSN)
 
 func (e *staleSlotEvents) MayReplay(string, error) { e.failures++ }
 
-// promotedServer has a slot that nobody has read, and the progress that a relay stored for two tables before the promotion.
+// staleSlot is a slot that nobody has read, with the progress that a relay has stored for two tables on timeline 1.
 // Events 1 and 2 were delivered. Event 3 committed just after the relay's last write, and is unsent.
-type promotedServer struct {
+type staleSlot struct {
 	db           *pgtest.DB
 	cfg          start.Config
 	slotAt       pglogrepl.LSN
@@ -42,10 +42,10 @@ type promotedServer struct {
 // fillerSQL separates two WAL positions by more than the margin of a limit.
 const fillerSQL = `SELECT pg_logical_emit_message(true, 'filler', repeat('x', 4000))`
 
-func newPromotedServer(t *testing.T) *promotedServer {
+func newStaleSlot(t *testing.T) *staleSlot {
 	t.Helper()
 	db := pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{}))
-	p := &promotedServer{db: db, cfg: config(t, db)}
+	p := &staleSlot{db: db, cfg: config(t, db)}
 	tables, err := replication.ParseList("public.outbox,public.tenant")
 	must(t, err)
 	p.cfg.Tables.IncludeTables, p.cfg.Recover, p.cfg.Progress = tables, true, progress.DefaultProgress
@@ -68,16 +68,19 @@ func newPromotedServer(t *testing.T) *promotedServer {
 	must(t, err)
 	// The margin of the stored limit is now larger than the rows suggest.
 	db.Exec(t, `UPDATE outbox_relay SET state = '{}'; CREATE TABLE stored AS TABLE outbox_relay`)
-
-	must(t, db.Server.WriteFile("standby.signal", nil))
-	must(t, db.Server.Restart(within(t), pgserver.Fast))
-	db.Exec(t, `SELECT pg_promote()`)
-	db.Exec(t, fillerSQL)
 	return p
 }
 
+func (p *staleSlot) promote(t *testing.T) {
+	t.Helper()
+	must(t, p.db.Server.WriteFile("standby.signal", nil))
+	must(t, p.db.Server.Restart(within(t), pgserver.Fast))
+	p.db.Exec(t, `SELECT pg_promote()`)
+	p.db.Exec(t, fillerSQL)
+}
+
 // storeIdleLimit stores a limit that is ahead of the WAL. PostgreSQL's own WAL can keep an attempt from finding the server idle.
-func (p *promotedServer) storeIdleLimit(t *testing.T, owner string) {
+func (p *staleSlot) storeIdleLimit(t *testing.T, owner string) {
 	t.Helper()
 	conn, store := p.db.Connect(t), progress.Store{Table: p.cfg.Progress, Relay: p.cfg.Slot, Owner: owner}
 	wait.Until(t, time.Minute, "the limit has a margin", func(ctx context.Context) error {
@@ -91,7 +94,7 @@ func (p *promotedServer) storeIdleLimit(t *testing.T, owner string) {
 }
 
 // startStream returns a session with a stream, and what its start has reported.
-func (p *promotedServer) startStream(t *testing.T, cfg start.Config) (*start.Session, *staleSlotEvents) {
+func (p *staleSlot) startStream(t *testing.T, cfg start.Config) (*start.Session, *staleSlotEvents) {
 	t.Helper()
 	awaitFree(t, p.db)
 	report := &staleSlotEvents{events: newEvents()}
@@ -101,7 +104,7 @@ func (p *promotedServer) startStream(t *testing.T, cfg start.Config) (*start.Ses
 	return session, report
 }
 
-func (p *promotedServer) wantReplay(t *testing.T, cfg start.Config, failures int) {
+func (p *staleSlot) wantReplay(t *testing.T, cfg start.Config, failures int) {
 	t.Helper()
 	session, report := p.startStream(t, cfg)
 	if at := session.Stream.Position().Confirmed; at != p.slotAt || report.skips != 0 || report.failures != failures {
@@ -120,7 +123,9 @@ func must(t *testing.T, err error) {
 // The subtests share one slot, so the only one that moves it comes last.
 func TestStaleSlotIsSkippedOnlyIfItsEventsWereDelivered(t *testing.T) {
 	t.Parallel()
-	p := newPromotedServer(t)
+	p := newStaleSlot(t)
+	t.Run("no promotion", func(t *testing.T) { p.wantReplay(t, p.cfg, 0) })
+	p.promote(t)
 	const oneTable = ` WHERE outbox = 'tenant'::regclass`
 	for name, change := range map[string]string{
 		"a table without a checkpoint":      `UPDATE outbox_relay SET checkpoint_at = NULL` + oneTable,

@@ -18,13 +18,13 @@ var _ progress.StaleSlotReporter = (*reporter)(nil)
 // It reads the column synced through JSON, because that exists only from PostgreSQL 17 on.
 func dropOnStandbySQL(slot string) string {
 	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s WHERE slot_name = " + replication.Literal(slot) +
-		" AND pg_is_in_recovery() AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true'"
+		" AND database = current_database() AND pg_is_in_recovery() AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true'"
 }
 
 // slotMayRemain is called when a recovery starts because this server has no slot.
 func (r *reporter) slotMayRemain(slot string) {
 	r.log.Warn().Str("statement", dropOnStandbySQL(slot)).Str("see", staleSlotLink).
-		Msg("after a switchover, drop the slot on the former primary: run this statement there once it is a standby server; " +
+		Msg("after a switchover, drop the slot on the former primary: once that is a standby server, run this statement in its outbox database; " +
 			"that slot retains WAL, and can keep this server from vacuuming its catalogs")
 }
 
