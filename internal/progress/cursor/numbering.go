@@ -150,11 +150,12 @@ func (h Horizon) OlderSQL() string {
 	return fmt.Sprintf("(age('%d'::xid) BETWEEN 0 AND age(xmin) - 1::int8)", uint32(h.Oldest))
 }
 
-// LockWritersSQL begins a DO block that keeps writers out of the table.
-const LockWritersSQL = `DO $$ BEGIN SET LOCAL lock_timeout = '` + repair.LockTimeout + `'; LOCK TABLE $outbox IN EXCLUSIVE MODE; `
+// WithoutWritersSQL returns a DO block that executes statements while it keeps writers out of the table.
+func (t *Table) WithoutWritersSQL(statements string) string {
+	return repair.DoBlock("", ` BEGIN SET LOCAL lock_timeout = '`+repair.LockTimeout+`'; LOCK TABLE `+t.Name.SQL()+` IN EXCLUSIVE MODE; `+statements+`; END `)
+}
 
 // RaiseSQL returns the statement that moves the sequence past every row. It is safe while the application writes.
 func (t *Table) RaiseSQL() string {
-	return t.SQL(LockWritersSQL +
-		`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, 1)); END $$`)
+	return t.WithoutWritersSQL(t.SQL(`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, 1))`))
 }

@@ -10,20 +10,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-const roleSQL = `-- Run as a superuser, or as the administrator of a managed service. It is safe to run again.
-DO $role$
-BEGIN
+const roleSQL = `BEGIN
     IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = %[1]s) THEN
         CREATE ROLE %[2]s LOGIN PASSWORD 'change me';
     END IF;
-END
-$role$;
-`
+END`
 
-const matchingGrantsSQL = `
--- The tables that match a pattern today. Run this again after you add one.
-DO $tables$
-DECLARE
+const matchingGrantsSQL = `DECLARE
     outbox record;
 BEGIN
     FOR outbox IN SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -32,14 +25,9 @@ BEGIN
     LOOP
         EXECUTE format('GRANT USAGE ON SCHEMA %%1$I TO %%3$I; GRANT ` + install.TablePrivileges + ` ON %%1$I.%%2$I TO %%3$I', outbox.nspname, outbox.relname, %[3]s);
     END LOOP;
-END
-$tables$;
-`
+END`
 
-const progressGrantsSQL = `
--- The relay's progress, if -mode polling or -slot.recover is set up.
-DO $grant$
-DECLARE
+const progressGrantsSQL = `DECLARE
     source text;
 BEGIN
     IF to_regclass(%[1]s) IS NOT NULL THEN
@@ -51,26 +39,20 @@ BEGIN
             EXECUTE format('GRANT ` + install.SequencePrivileges + ` ON SEQUENCE %%s TO %%I', source, %[6]s);
         END LOOP;
     END IF;
-END
-$grant$;
-`
+END`
 
-const optionalGrantSQL = `
--- Optional: %[1]s.
-DO $optional$
-BEGIN
-    IF NOT %[2]s THEN
-        %[3]s;
+const optionalGrantSQL = `BEGIN
+    IF NOT %[1]s THEN
+        %[2]s;
     END IF;
 EXCEPTION WHEN insufficient_privilege THEN
     RAISE WARNING 'skipped an optional grant: %%', SQLERRM;
-END
-$optional$;
-`
+END`
 
 // SetupSQL returns an idempotent script that creates the pruner's role, its privileges and its state table.
 func (c *Config) SetupSQL(role string) string {
-	sql := fmt.Sprintf(roleSQL, replication.Literal(role), replication.Quote(role))
+	sql := "-- Run as a superuser, or as the administrator of a managed service. It is safe to run again.\n" +
+		block("role", fmt.Sprintf(roleSQL, replication.Literal(role), replication.Quote(role)))
 	if named := c.namedTargets(); len(named) > 0 {
 		sql += "\n-- The tables to prune.\n"
 		for _, t := range named {
@@ -78,20 +60,24 @@ func (c *Config) SetupSQL(role string) string {
 		}
 	}
 	if len(c.Matching.Patterns) > 0 {
-		sql += fmt.Sprintf(matchingGrantsSQL, replication.Literal(c.Matching.Payload), c.Matching.conditionSQL(), replication.Literal(role))
+		sql += "\n-- The tables that match a pattern today. Run this again after you add one.\n" +
+			block("tables", fmt.Sprintf(matchingGrantsSQL, replication.Literal(c.Matching.Payload), c.Matching.conditionSQL(), replication.Literal(role)))
 	}
 	if !c.HasOutbox() { // an inbox needs no proof of delivery
 		return sql
 	}
 	sql += "\n-- The pruner's state.\n" + repair.SubscriberComment + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
 	store := progress.Store{Table: c.Progress.Table, Position: c.Progress.Column}
-	sql += fmt.Sprintf(progressGrantsSQL, replication.Literal(store.Table.SQL()), replication.Quote(store.Table.Schema), replication.Quote(role),
-		store.Table.SQL(), store.SequencesSQL(), replication.Literal(role))
+	sql += "\n-- The relay's progress, if -mode polling or -slot.recover is set up.\n"
+	sql += block("grant", fmt.Sprintf(progressGrantsSQL, replication.Literal(store.Table.SQL()), replication.Quote(store.Table.Schema), replication.Quote(role),
+		store.Table.SQL(), store.SequencesSQL(), replication.Literal(role)))
 	for _, grant := range install.OptionalGrants(role) {
-		sql += fmt.Sprintf(optionalGrantSQL, grant.Purpose, grant.HeldSQL, grant.SQL)
+		sql += "\n-- Optional: " + grant.Purpose + ".\n" + block("optional", fmt.Sprintf(optionalGrantSQL, grant.HeldSQL, grant.SQL))
 	}
 	return sql
 }
+
+func block(tag, body string) string { return repair.DoBlock(tag, "\n"+body+"\n") + ";\n" }
 
 // conditionSQL selects the matching tables with PostgreSQL's regular expressions, which agree with Java's in the common syntax.
 func (m *Matching) conditionSQL() string {

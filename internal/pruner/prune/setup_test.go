@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -87,5 +88,19 @@ func TestCheckRepairs(t *testing.T) {
 			r.mustPass(role)
 			r.want("")
 		})
+	}
+}
+
+func TestNamesStayNamesInTheSetupSQL(t *testing.T) {
+	t.Parallel()
+	const tags = "$role$ $tables$ $grant$ $optional$ $$"
+	r := newRig(t, tableDDL)
+	role := r.db.Name + tags
+	cfg := r.config(matching(t, tenants))
+	cfg.Matching.Payload, cfg.Progress.Table.Table, cfg.Progress.Column = tags, tags, tags
+	r.exec(progress.CreateSQL(cfg.Progress.Table))
+	r.exec(cfg.SetupSQL(role))
+	if !one[bool](r, `SELECT has_table_privilege($1, $2::text, 'SELECT')`, role, cfg.Progress.Table.SQL()) {
+		t.Error("the role cannot read the progress table")
 	}
 }

@@ -162,14 +162,7 @@ BEGIN
 END`)
 }
 
-// do quotes PL/pgSQL with a tag that no name in it contains.
-func do(body string) string {
-	tag := "$setup$"
-	for strings.Contains(body, tag) {
-		tag = "$_" + tag[1:]
-	}
-	return "DO " + tag + "\n" + body + "\n" + tag + ";"
-}
+func do(body string) string { return repair.DoBlock("setup", "\n"+body+"\n") + ";" }
 
 func indent(text string) string {
 	var b strings.Builder

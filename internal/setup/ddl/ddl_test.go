@@ -151,3 +151,12 @@ func TestOnlyName(t *testing.T) {
 		}
 	}
 }
+
+func TestNameOfTheProgressTableIsNoComment(t *testing.T) {
+	t.Parallel()
+	s := newSetup()
+	s.Progress.Table = "two  spaces; -- and\na line"
+	if sql := s.CreateProgress(); !strings.HasPrefix(sql, "CREATE TABLE IF NOT EXISTS "+s.Progress.SQL()+" (\n") {
+		t.Errorf("the name has changed:\n%s", sql)
+	}
+}

@@ -11,14 +11,15 @@ import (
 // CreateProgress returns the statement that creates the progress table, without its comments.
 func (s *Setup) CreateProgress() string {
 	var lines []string
-	for line := range strings.Lines(progress.CreateSQL(s.Progress)) {
+	standIn := progress.DefaultProgress // the real name may contain "--" or white space
+	for line := range strings.Lines(progress.CreateSQL(standIn)) {
 		code, _, _ := strings.Cut(line, "--")
 		if words := strings.Fields(code); len(words) > 0 {
 			lines = append(lines, strings.Join(words, " "))
 		}
 	}
 	last := len(lines) - 1
-	return lines[0] + "\n    " + wrap(lines[1:last], " ", "    ") + "\n" + strings.TrimSuffix(lines[last], ";")
+	return strings.Replace(lines[0], standIn.SQL(), s.Progress.SQL(), 1) + "\n    " + wrap(lines[1:last], " ", "    ") + "\n" + strings.TrimSuffix(lines[last], ";")
 }
 
 // CreateIndex returns the statement that indexes the position.
