@@ -249,6 +249,30 @@ func TestRefusalAfterAPublicationGapUnderAStream(t *testing.T) {
 	}
 }
 
+// The migration's lock delays the relay's next look at the table, so it sees the new publication before the raised sequence.
+func TestRefusalWhenOneMigrationRaisesTheSequenceAndChangesThePublication(t *testing.T) {
+	t.Parallel()
+	const waitingSQL = `EXISTS (SELECT FROM pg_locks WHERE relation = 'outbox'::regclass AND NOT granted)`
+	r := startWithOldRows(t, deployment.Config{})
+	r.reusePositions()
+	r.awaitLog(0, "was set back")
+	r.AwaitDelivery()
+	r.SetKafkaDown(true)
+	r.insert(10)
+
+	migration := r.Connect()
+	_, err := migration.Exec(r.Context(), `BEGIN; LOCK outbox; SELECT nextval('outbox_position_seq')`)
+	r.must(err)
+	r.Await(`SELECT ` + waitingSQL)
+	r.Await(`SELECT NOT ` + waitingSQL)
+	_, err = migration.Exec(r.Context(), raiseSQL+`; ALTER PUBLICATION outbox_relay SET (publish = 'insert, truncate'); COMMIT`)
+	r.must(err)
+	r.Await(`SELECT lease_until = 'infinity' FROM outbox_relay`)
+	r.SetKafkaDown(false)
+	r.relay.MustEnd(t, exitOperator, reusedReason)
+	r.repairAndDeliver()
+}
+
 func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
 	t.Parallel()
 	earlier := release.Relay(t, release.Thirteenth)
