@@ -39,6 +39,9 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	if found.Repair != "" {
 		details = append(details, "Raising the sequence by hand hides the rows with reused positions, and does not send them")
 	}
+	if found.Notice != "" {
+		details = append(details, found.Notice)
+	}
 	procedure.Details = append(details, procedure.Details...)
 	procedure.Link = incompleteRecoveryGuide
 	return procedure.Problem()

@@ -168,6 +168,14 @@ func (s *Source) halt(ctx context.Context, o *outbox, reason string) error {
 	if err != nil {
 		return err
 	}
+	var numbered *cursor.Table
+	err = pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+		numbered, err = o.numbered.ForRaise(ctx, s.conn, o.acked.Done)
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	row := &progress.Row{Migrated: o.stored.Migrated, State: o.state()}
-	return progress.Misconfigured(s.store.ReusedPositions(o.numbered, row, reason))
+	return progress.Misconfigured(s.store.ReusedPositions(numbered, row, reason))
 }

@@ -34,7 +34,8 @@ type database interface {
 	currentLSN(ctx context.Context) (pglogrepl.LSN, error)
 	currentXID(ctx context.Context) (uint64, error)
 	describe(ctx context.Context, table uint32) (*cursor.Table, error)
-	// check compares a table with its cursor, or with the stored row at the first visit.
+	// check compares a table with its cursor, or with the stored row at the first visit. After a Mixed reset,
+	// the table's description is ready for its RaiseSQL.
 	check(ctx context.Context, t *table) (*cursor.Observation, *cursor.Reset, error)
 	activity(ctx context.Context, t *cursor.Table) (cursor.Activity, error)
 	lowestRow(ctx context.Context, t *cursor.Table, among cursor.Ranges) (int64, error)
@@ -167,6 +168,19 @@ func (c *connection) describe(ctx context.Context, table uint32) (*cursor.Table,
 }
 
 func (c *connection) check(ctx context.Context, t *table) (*cursor.Observation, *cursor.Reset, error) {
+	seen, reset, err := c.findReset(ctx, t)
+	if err != nil || reset == nil || !reset.Mixed {
+		return seen, reset, err
+	}
+	numbered, err := t.numbered.ForRaise(ctx, c.conn, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	t.numbered = numbered
+	return seen, reset, nil
+}
+
+func (c *connection) findReset(ctx context.Context, t *table) (*cursor.Observation, *cursor.Reset, error) {
 	if t.found != nil && t.based {
 		return t.found.Check(ctx, c.conn, t.numbered)
 	}

@@ -162,7 +162,7 @@ func (c *config) risk(ctx context.Context, conn *pgx.Conn, rows []progress.Row, 
 		}
 		switch {
 		case found.Raise != "" && streaming:
-			return raiseSequence(found.Reason, found.Raise)
+			return raiseSequence(found.Reason, found.Notice, found.Raise)
 		case found.Raise != "": // raising it now could hide the reuse from a recovery
 			return fmt.Errorf("%s; start the relay, and then raise the sequence with the statement that it logs", found.Reason)
 		case found.Reason != "":

@@ -157,7 +157,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 	t.found, t.last, t.warning, t.mixed = nil, seen.Last, nil, reset != nil && reset.Mixed
 	switch {
 	case t.mixed: // the stream is unaffected, but see findUncomparable
-		t.reuse, t.warning = reset.Reason, raiseSequence(reset.Reason, t.numbered.RaiseSQL())
+		t.reuse, t.warning = reset.Reason, raiseSequence(reset.Reason, t.numbered.Widening.Notice, t.numbered.RaiseSQL())
 		t.rebase(seen.Last)
 	case reset != nil:
 		t.rewind(reset.Resume)
@@ -282,6 +282,10 @@ func (t *table) open(last int64) cursor.Ranges {
 }
 
 // raiseSequence is the advice for positions that are reused under a running stream.
-func raiseSequence(reason, statement string) error {
-	return repair.SQL(fmt.Errorf("%s; raise the sequence above the highest position", reason), statement)
+func raiseSequence(reason, notice, statement string) error {
+	advice := reason + "; raise the sequence above the highest position"
+	if notice != "" {
+		advice += ". " + notice
+	}
+	return repair.SQL(errors.New(advice), statement)
 }

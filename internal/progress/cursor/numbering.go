@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -148,14 +147,4 @@ func (h Horizon) OlderSQL() string {
 		return "false"
 	}
 	return fmt.Sprintf("(age('%d'::xid) BETWEEN 0 AND age(xmin) - 1::int8)", uint32(h.Oldest))
-}
-
-// WithoutWritersSQL returns a DO block that executes statements while it keeps writers out of the table.
-func (t *Table) WithoutWritersSQL(statements string) string {
-	return repair.DoBlock("", ` BEGIN SET LOCAL lock_timeout = '`+repair.LockTimeout+`'; LOCK TABLE `+t.Name.SQL()+` IN EXCLUSIVE MODE; `+statements+`; END `)
-}
-
-// RaiseSQL returns the statement that moves the sequence past every row. It is safe while the application writes.
-func (t *Table) RaiseSQL() string {
-	return t.WithoutWritersSQL(t.SQL(`PERFORM setval($sequence_oid, greatest((SELECT max($position) FROM $outbox), $last, 1))`))
 }

@@ -1,0 +1,88 @@
+package dbstate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+)
+
+// NarrowPosition is a position whose column or sequence ends below the maximum of bigint. Every INSERT fails at that end.
+type NarrowPosition struct {
+	// Rewrites reports that the column itself is narrow, so that widening it rewrites the table.
+	Rewrites bool
+
+	table    Name
+	column   string
+	sequence string // quoted
+	limit    int64  // the highest possible position
+	last     int64  // the sequence's value
+}
+
+var narrowPositionsSQL = `SELECT n.nspname::text, c.relname::text, ` + qualifiedSQL("q.seqrelid") + `, a.atttypid <> 'int8'::regtype, highest
+	FROM pg_catalog.pg_attribute a ` + joinSequenceSQL + `,
+		LATERAL (SELECT relname, relnamespace FROM pg_catalog.pg_class WHERE oid = a.attrelid OFFSET 0) c,
+		LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n,
+		least(q.seqmax, CASE a.atttypid WHEN 'int2'::regtype THEN 32767 WHEN 'int4'::regtype THEN 2147483647 END) highest
+	WHERE a.attrelid = ANY ($1::oid[]) AND a.attname = $2 AND a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype)
+		AND q.seqincrement > 0 AND highest < 9223372036854775807
+		AND has_schema_privilege(c.relnamespace, 'USAGE') AND has_sequence_privilege(q.seqrelid, 'SELECT')
+	ORDER BY 1, 2`
+
+// NarrowPositions returns those of the tables, and locks no table. It leaves out a sequence that the role cannot read,
+// because no relay with that role uses the position.
+func NarrowPositions(ctx context.Context, conn *pgx.Conn, tables []uint32, column string) (found []NarrowPosition, _ error) {
+	p := NarrowPosition{column: column}
+	err := On(conn)(ctx, []any{&p.table.Schema, &p.table.Table, &p.sequence, &p.Rewrites, &p.limit}, func() error {
+		found = append(found, p)
+		return nil
+	}, narrowPositionsSQL, tables, column)
+	if err != nil {
+		return nil, fmt.Errorf("look up the range of column %s: %w", column, err)
+	}
+	for i := range found {
+		if err := conn.QueryRow(ctx, `SELECT last_value FROM `+found[i].sequence).Scan(&found[i].last); err != nil {
+			return nil, fmt.Errorf("read sequence %s: %w", found[i].sequence, err)
+		}
+	}
+	return found, nil
+}
+
+// RunsOut reports whether more than half of the range is used, once the sequence has reached at least a position.
+func (p *NarrowPosition) RunsOut(position int64) bool { return max(p.last, position) > p.limit/2 }
+
+// WidenSQL returns the statements that give the position the range of bigint. They need a lock timeout.
+func (p *NarrowPosition) WidenSQL() string {
+	sql := "ALTER SEQUENCE " + p.sequence + " AS bigint NO MAXVALUE"
+	if p.Rewrites {
+		return "ALTER TABLE " + p.table.SQL() + " ALTER COLUMN " + quote(p.column) + " TYPE bigint; " + sql
+	}
+	return sql
+}
+
+// DescribeWidening says what WidenSQL does, as the predicate of a sentence.
+func (p *NarrowPosition) DescribeWidening() string {
+	if p.Rewrites {
+		return "widens the column and its sequence to bigint, which rewrites the table under a lock that blocks readers and writers"
+	}
+	return "widens the sequence to the range of bigint"
+}
+
+// PositionsRunningOut returns a problem for each selected table that has used more than half of its positions.
+func (s Selection) PositionsRunningOut(ctx context.Context, conn *pgx.Conn, column string) (problems []error, _ error) {
+	var selected []uint32
+	for _, t := range s.Selected {
+		selected = append(selected, t.OID)
+	}
+	narrow, err := NarrowPositions(ctx, conn, selected, column)
+	for _, p := range narrow {
+		if p.RunsOut(p.last) {
+			cause := fmt.Errorf("column %s of %s has reached position %d, and inserts will fail after %d. The repair %s",
+				column, p.table, p.last, p.limit, p.DescribeWidening())
+			problems = append(problems, repair.SQL(cause, repair.WithLockTimeout(p.WidenSQL())))
+		}
+	}
+	return problems, err
+}
