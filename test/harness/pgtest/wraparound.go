@@ -13,16 +13,22 @@ import (
 func NewSkippable(t testing.TB) *pgserver.Server {
 	t.Helper()
 	server := New(t, pgserver.Config{Settings: map[string]string{"autovacuum": "off"}})
-	if _, err := exec.LookPath(filepath.Join(server.Binaries().Dir, "pg_resetwal")); err != nil {
-		t.Skip("this build of PostgreSQL has no pg_resetwal")
-	}
+	needResetWAL(t, server)
 	return server
 }
 
+func needResetWAL(t testing.TB, server *pgserver.Server) {
+	t.Helper()
+	if _, err := exec.LookPath(filepath.Join(server.Binaries().Dir, "pg_resetwal")); err != nil {
+		t.Skip("this build of PostgreSQL has no pg_resetwal")
+	}
+}
+
 // SkipTransactions moves the server about 3 * 2^30 transactions ahead, so that age() is negative for every existing row.
-// It ends all connections, and leaves no replication slot usable. A test can call it once.
+// It ends all connections, and leaves no replication slot usable. A test can call it once, on a server without autovacuum.
 func (db *DB) SkipTransactions(t testing.TB) {
 	t.Helper()
+	needResetWAL(t, db.Server)
 	db.Exec(t, `VACUUM FREEZE`)
 	ctx := wait.Context(t, cleanupTimeout)
 	var now uint64
