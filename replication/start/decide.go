@@ -65,7 +65,8 @@ type Memory struct {
 	HadSlot     bool                 // a start had nothing to refuse, and there was a slot
 	Snapshotted bool                 // it has relayed a snapshot, of which Always takes one
 
-	unchecked pglogrepl.LSN // see noteUnchecked
+	unchecked    pglogrepl.LSN // see noteUnchecked
+	mayReplicate bool          // see rememberProof
 }
 
 // Decide chooses the next step. It asks nobody and reads no clock.

@@ -124,7 +124,7 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, _ *Config) error
 				AND pg_catalog.pg_has_role(current_user, g.oid, 'MEMBER') ORDER BY 1 LIMIT 1), ''),
 			has_database_privilege(current_database(), 'CREATE'),
 			coalesce((SELECT l.version FROM pg_catalog.pg_stat_ssl l WHERE l.pid = pg_backend_pid() AND l.ssl), 'no encryption'),
-			(SELECT count(*) FROM pg_catalog.pg_stat_replication),
+			(`+walsendersSQL+`),
 			(SELECT count(*) FROM pg_catalog.pg_replication_slots WHERE plugin IS DISTINCT FROM 'pgrepack'), -- REPACK has slots of its own
 			(SELECT jsonb_object_agg(s.name, s.setting)::text FROM pg_catalog.pg_settings s WHERE s.name = ANY ($2))
 		FROM pg_catalog.pg_roles r WHERE r.rolname = current_user`, replicationGroups, settingsAsked).

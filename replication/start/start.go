@@ -121,12 +121,13 @@ type Session struct {
 	memory *Memory
 	report Reporter
 	sql    *pgx.Conn
-	link   *replication.Link
+	link   *replication.Link // nil until a step needs it, and while the Session waits
 
-	refused  error                // why there is no link
-	history  replication.Position // as the link's server has it
+	refused  error                // why the latest link could not be opened
+	history  replication.Position // as the latest link's server has it
 	exported string               // the snapshot that the marker's creation has exported
 
+	linkRetries  int  // see walsenderRetries
 	writersEnded bool // see mustAwaitWriters
 
 	heartbeat *pgsession.Heartbeat // keeps the lock during a snapshot
@@ -140,6 +141,8 @@ func Open(ctx context.Context, cfg Config, memory *Memory, report Reporter) (*Se
 	s := &Session{cfg: &cfg, memory: memory, report: report}
 	err := s.connect(ctx)
 	if err == nil {
+		s.closeLink()
+		s.rememberProof()
 		err = s.run(ctx)
 	}
 	if err != nil {
@@ -157,7 +160,17 @@ func Look(ctx context.Context, cfg Config) (*Facts, error) {
 	if err := s.connect(ctx); err != nil {
 		return nil, err
 	}
-	return s.read(ctx)
+	senders, err := s.countWalsenders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.closeLink() // reading a row filter waits for a lock on its table
+	f, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.Senders.Used = senders
+	return f, nil
 }
 
 // connect opens both connections. What keeps the replication connection from being
@@ -166,15 +179,12 @@ func (s *Session) connect(ctx context.Context) (err error) {
 	if s.sql, err = s.cfg.Dial(ctx); err != nil {
 		return err
 	}
-	s.relink(ctx)
-	return nil
-}
-
-func (s *Session) relink(ctx context.Context) {
-	s.link.Close()
-	if s.link, s.refused = replication.Connect(ctx, &s.cfg.Config); s.refused == nil {
-		s.history, s.refused = s.link.Identify(ctx)
+	s.openLink(ctx)
+	for s.mayRetryLink(ctx) {
+		s.openLink(ctx)
 	}
+	s.linkRetries = 0
+	return nil
 }
 
 func (s *Session) read(ctx context.Context) (*Facts, error) {
@@ -233,15 +243,14 @@ func (s *Session) run(ctx context.Context) error {
 		s.memory.HadSlot = s.memory.HadSlot || f.Slot != nil && f.Slot.ConfirmedFlushLSN != 0 // or else it is being made
 		switch {
 		case d.Step == Wait:
+			s.closeLink()
 			if err := s.await(ctx, d.Holder); err != nil {
 				return err
 			}
-			if f.LockMine { // the server may have ended the idle connection that held the lock
-				s.relink(ctx)
-			}
-			last = Wait
+			last, s.linkRetries = Wait, 0
 			continue
 		case !s.mayLead(ctx):
+			s.closeLink()
 			if err := backoff.Sleep(ctx, gateInterval); err != nil {
 				return err
 			}
@@ -253,6 +262,9 @@ func (s *Session) run(ctx context.Context) error {
 				return err
 			}
 			attempt++
+		}
+		if s.link == nil && d.Step.usesLink() && !s.linkFor(ctx, f) {
+			continue
 		}
 		done, err := s.do(ctx, d.Step, f)
 		if done {
@@ -358,7 +370,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	delivered := s.deliveredUntil(ctx, f)
 	from.Confirmed = max(from.Confirmed, delivered)
 	if err := s.link.Start(ctx, from.Confirmed); err != nil {
-		s.relink(ctx) // a failed START leaves the connection in an unclear state
+		s.closeLink() // a failed START leaves the connection in an unclear state
 		if replication.Reason(err) == repair.ReasonSlotActive {
 			err = nil
 		}
@@ -374,7 +386,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 		return true, replication.Transient.Problem("two_servers", "the SQL and replication connections reached different servers: they disagree about slot %q; use an address that always leads to the primary", s.cfg.Slot)
 	}
 	if s.judge(f).snapshotDue() { // streaming would overwrite the evidence that the slot was moved just now
-		s.relink(ctx)
+		s.closeLink()
 		return false, nil
 	}
 	at := pglogrepl.LSN(f.Slot.ConfirmedFlushLSN)
@@ -400,6 +412,6 @@ func (s *Session) prove(ctx context.Context, f *Facts) (err error) {
 		s.report.HistoryChanged(s.memory.Position, f.History)
 		s.memory.Position = replication.Position{}
 	}
-	s.relink(ctx)
+	s.closeLink()
 	return err
 }
