@@ -6,7 +6,8 @@ import "testing"
 func TestEventPrecedesAnotherAcrossMoreThan2To31Transactions(t *testing.T) {
 	t.Parallel()
 	ordered := &topic{order: DeclaredOrder, table: &Table{}}
-	older, newer := &event{rank: 1, arrival: 2, txn: 1}, &event{rank: 2, arrival: 1, txn: 3 << 30}
+	older, newer := &event{rank: 1, txn: 1}, &event{rank: 2, txn: 3 << 30}
+	older.arrival, newer.arrival = 2, 1
 	if !ordered.precedes(older, newer) {
 		t.Error("the key does not count as ending on an old event")
 	}
