@@ -19,6 +19,7 @@ func TestRepairWidensOnlyAPositionThatItWouldLeaveNearItsEnd(t *testing.T) {
 	}{
 		"bigint":           {sql: exhaustSQL + continueAfter(1)},
 		"young serial":     {narrow: true, sql: continueAfter(1)},
+		"half-used serial": {narrow: true, sql: continueAfter(1_900_000_000) + insertEvents("last", 1) + continueAfter(1)},
 		"exhausted serial": {narrow: true, sql: exhaustSQL + continueAfter(1), widens: true},
 		"negative restart": {narrow: true, sql: exhaustSQL + `ALTER SEQUENCE events_position_seq MINVALUE -100 RESTART -100;`, widens: true},
 	} {

@@ -48,7 +48,7 @@ func (s *Session) mayRetryLink(ctx context.Context) bool {
 }
 
 // rememberProof judges the first replication connection, which lets a relay without the privilege fail at its start and not at a
-// takeover. A process that has had one before can stand by without a free walsender, because the leader's is freed with the slot.
+// takeover. A process that has had one before can stand by without a free walsender, because the leader's is usually freed with the slot.
 func (s *Session) rememberProof() {
 	if s.refused == nil || (s.memory.mayReplicate && s.lacksWalsender()) {
 		s.refused, s.memory.mayReplicate = nil, true

@@ -80,10 +80,11 @@ func TestRepairOfAnExhaustedPositionLetsTheApplicationWrite(t *testing.T) {
 	const restartSQL = `SELECT setval('outbox_position_seq', 1)`
 	for name, test := range map[string]struct {
 		position, mode, restart string
-		loseSlot                bool
+		loseSlot, view          bool
 		exitCode                int
 	}{
 		"polling":           {position: "serial", mode: "polling", restart: restartSQL, exitCode: exitConfig},
+		"with a view":       {position: "serial", mode: "polling", restart: restartSQL, view: true, exitCode: exitConfig},
 		"identity":          {position: "int GENERATED ALWAYS AS IDENTITY", mode: "polling", restart: restartSQL, exitCode: exitConfig},
 		"negative restart":  {position: "serial", mode: "polling", restart: `ALTER SEQUENCE outbox_position_seq MINVALUE -2147483648 RESTART -2147483648`, exitCode: exitConfig},
 		"refused recovery":  {position: "serial", mode: "replication", restart: restartSQL, loseSlot: true, exitCode: exitOperator},
@@ -93,6 +94,9 @@ func TestRepairOfAnExhaustedPositionLetsTheApplicationWrite(t *testing.T) {
 			t.Parallel()
 			r := startNarrow(t, test.position, "mode="+test.mode)
 			r.stopRelay()
+			if test.view {
+				r.Exec(`CREATE VIEW recent AS SELECT * FROM outbox`)
+			}
 			r.exhaust()
 			r.Exec(test.restart)
 			r.insert(4)
@@ -107,6 +111,9 @@ func TestRepairOfAnExhaustedPositionLetsTheApplicationWrite(t *testing.T) {
 			}
 			if strings.Contains(message, "rewrites the table") == strings.HasPrefix(test.position, "bigint") {
 				t.Errorf("the message is wrong about a rewrite:\n%s", message)
+			}
+			if test.view && strings.Contains(message, "If a view uses the column, drop that view first") {
+				r.Exec(`DROP VIEW recent`)
 			}
 			r.Exec(printed.SQL(t, message))
 			r.restart()
@@ -123,6 +130,9 @@ func TestRaiseOfAnExhaustedPositionUnderAStream(t *testing.T) {
 	r.Exec(`SELECT setval('outbox_position_seq', 1)`)
 	r.insert(4)
 	advice := r.awaitLog(0, "was set back")
+	if !strings.Contains(advice.Text, "once the relay has caught up") {
+		t.Errorf("the advice does not say to wait:\n%s", advice.Text)
+	}
 	r.AwaitDelivery()
 	if report := r.MustShell(checkCommand); !strings.Contains(advice.Text, "rewrites the table") || !strings.Contains(report, "rewrites the table") {
 		t.Errorf("the log or the check does not mention the rewrite:\n%s\n%s", advice.Text, report)

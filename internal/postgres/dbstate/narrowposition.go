@@ -17,11 +17,13 @@ type NarrowPosition struct {
 	table    Name
 	column   string
 	sequence string // quoted
+	first    int64  // the lowest possible position that is positive
 	limit    int64  // the highest possible position
 	last     int64  // the sequence's value
 }
 
-var narrowPositionsSQL = `SELECT n.nspname::text, c.relname::text, ` + qualifiedSQL("q.seqrelid") + `, a.atttypid <> 'int8'::regtype, highest
+var narrowPositionsSQL = `SELECT n.nspname::text, c.relname::text, ` + qualifiedSQL("q.seqrelid") + `, a.atttypid <> 'int8'::regtype,
+		greatest(q.seqmin, 1), highest
 	FROM pg_catalog.pg_attribute a ` + joinSequenceSQL + `,
 		LATERAL (SELECT relname, relnamespace FROM pg_catalog.pg_class WHERE oid = a.attrelid OFFSET 0) c,
 		LATERAL (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n,
@@ -35,7 +37,7 @@ var narrowPositionsSQL = `SELECT n.nspname::text, c.relname::text, ` + qualified
 // because no relay with that role uses the position.
 func NarrowPositions(ctx context.Context, conn *pgx.Conn, tables []uint32, column string) (found []NarrowPosition, _ error) {
 	p := NarrowPosition{column: column}
-	err := On(conn)(ctx, []any{&p.table.Schema, &p.table.Table, &p.sequence, &p.Rewrites, &p.limit}, func() error {
+	err := On(conn)(ctx, []any{&p.table.Schema, &p.table.Table, &p.sequence, &p.Rewrites, &p.first, &p.limit}, func() error {
 		found = append(found, p)
 		return nil
 	}, narrowPositionsSQL, tables, column)
@@ -50,8 +52,16 @@ func NarrowPositions(ctx context.Context, conn *pgx.Conn, tables []uint32, colum
 	return found, nil
 }
 
-// RunsOut reports whether more than half of the range is used, once the sequence has reached at least a position.
-func (p *NarrowPosition) RunsOut(position int64) bool { return max(p.last, position) > p.limit/2 }
+func (p *NarrowPosition) size() int64 { return p.limit - p.first + 1 }
+
+// runsOut reports whether more than half of the range is used.
+func (p *NarrowPosition) runsOut() bool { return p.last > p.first-1+p.size()/2 }
+
+// NearsEnd reports whether at most a tenth of the range is left, once the sequence has reached at least a position.
+// With more left, a repair should not rewrite the table during an outage. The operator can plan that after the warning.
+func (p *NarrowPosition) NearsEnd(position int64) bool {
+	return max(p.last, position) >= p.limit-p.size()/10
+}
 
 // WidenSQL returns the statements that give the position the range of bigint. They need a lock timeout.
 func (p *NarrowPosition) WidenSQL() string {
@@ -62,10 +72,11 @@ func (p *NarrowPosition) WidenSQL() string {
 	return sql
 }
 
-// DescribeWidening says what WidenSQL does, as the predicate of a sentence.
+// DescribeWidening says what WidenSQL does and needs. It begins with the predicate of a sentence.
 func (p *NarrowPosition) DescribeWidening() string {
 	if p.Rewrites {
-		return "widens the column and its sequence to bigint, which rewrites the table under a lock that blocks readers and writers"
+		return "widens the column and its sequence to bigint, which rewrites the table under a lock that blocks readers and writers. " +
+			"If a view uses the column, drop that view first, and create it again afterwards"
 	}
 	return "widens the sequence to the range of bigint"
 }
@@ -78,7 +89,7 @@ func (s Selection) PositionsRunningOut(ctx context.Context, conn *pgx.Conn, colu
 	}
 	narrow, err := NarrowPositions(ctx, conn, selected, column)
 	for _, p := range narrow {
-		if p.RunsOut(p.last) {
+		if p.runsOut() {
 			cause := fmt.Errorf("column %s of %s has reached position %d, and inserts will fail after %d. The repair %s",
 				column, p.table, p.last, p.limit, p.DescribeWidening())
 			problems = append(problems, repair.SQL(cause, repair.WithLockTimeout(p.WidenSQL())))

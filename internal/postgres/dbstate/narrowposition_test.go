@@ -24,6 +24,8 @@ func TestPositionRunsOutAfterHalfOfItsRange(t *testing.T) {
 		"bigint":              {column: "bigserial", last: 1<<63 - 10},
 		"wide column":         {column: "serial", change: `ALTER TABLE outbox ALTER position TYPE bigint`, last: 1 << 30, warns: true},
 		"wide sequence":       {column: "serial", change: `ALTER SEQUENCE outbox_position_seq AS bigint`, last: 1 << 30, warns: true, rewrites: true},
+		"unused high range":   {column: "bigint GENERATED ALWAYS AS IDENTITY (MINVALUE 1000 MAXVALUE 1999)", last: 1499},
+		"used high range":     {column: "bigint GENERATED ALWAYS AS IDENTITY (MINVALUE 1000 MAXVALUE 1999)", last: 1500, warns: true},
 		"sequence with limit": {column: "bigserial", change: `ALTER SEQUENCE outbox_position_seq MAXVALUE 1000 CYCLE`, last: 501, warns: true},
 	} {
 		exec(t, conn, fmt.Sprintf(`DROP TABLE IF EXISTS outbox; CREATE TABLE outbox (position %s); %s; SELECT setval('outbox_position_seq', %d)`,

@@ -283,7 +283,7 @@ func (t *table) open(last int64) cursor.Ranges {
 
 // raiseSequence is the advice for positions that are reused under a running stream.
 func raiseSequence(reason, notice, statement string) error {
-	advice := reason + "; raise the sequence above the highest position"
+	advice := reason + "; once the relay has caught up, raise the sequence above the highest position"
 	if notice != "" {
 		advice += ". " + notice
 	}

@@ -39,7 +39,7 @@ func (t *Table) ForRaise(ctx context.Context, conn *pgx.Conn, done int64) (*Tabl
 	if err != nil {
 		return nil, fmt.Errorf("read the highest position of %s: %w", t.Name, err)
 	}
-	if position := narrow[0]; position.RunsOut(max(highest, done)) {
+	if position := narrow[0]; position.NearsEnd(max(highest, done)) {
 		planned.Widening = Widening{
 			Notice:          "Raising the sequence would leave it near its end, so the statement first " + position.DescribeWidening(),
 			HidesUnnumbered: unnumbered && position.Rewrites,
