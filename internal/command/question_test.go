@@ -30,7 +30,7 @@ func TestResendQuestionWaitsOneMinuteForItsAnswer(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), test.interrupt)
 				defer cancel()
 				input, keyboard := io.Pipe()
-				defer input.Close()
+				defer input.Close() //nolint:errcheck // closing a pipe cannot fail
 				defer time.AfterFunc(test.after, func() { fmt.Fprint(keyboard, test.typed) }).Stop()
 				asked := time.Now()
 				err := ask(ctx, struct {

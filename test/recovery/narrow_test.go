@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +23,9 @@ func startNarrow(t *testing.T, position string, options ...string) *rig {
 	r.restart()
 	r.Await(`SELECT NOT fresh FROM outbox_relay`)
 	r.deliver(3)
+	if !slices.Contains(options, "mode=polling") { // a first start polls until its slot is ready
+		r.awaitCheckpoint()
+	}
 	return r
 }
 
