@@ -163,6 +163,7 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			// These only print the statement for an operator, with what it loses.
 			"replication/streamadvice.go", "replication/errors.go", "replication/start/shards_migration.go",
 			"replication/start/lostslot.go", "replication/start/neighbors.go", "internal/engine/source/slot.go",
+			"internal/engine/source/staleslot.go",
 		}},
 		{"locks every published table; use dbstate.Publication", `\bpg_publication_tables\b`, []string{
 			"internal/pruner/catalog", "internal/setup/ddl",
