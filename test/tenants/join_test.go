@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func TestTenantIsSetUpDuringAModeSwitch(t *testing.T) {
@@ -29,6 +30,33 @@ func TestTenantIsSetUpDuringAModeSwitch(t *testing.T) {
 		r.restart()
 		r.must(r.judge().AtLeastOnce())
 	})
+}
+
+func TestSwitchToPollingNeedsEveryTenantSetUp(t *testing.T) {
+	t.Parallel()
+	const exitConfig = 2
+	r := start(t, streaming, nil)
+	r.stopAndReleaseSlot()
+	r.create("t1")
+	r.write("t1", "public")
+
+	r.mode = polling
+	options := []string{tablesOption, tables, "-mode", polling}
+	r.Relay(options...).MustEnd(t, exitConfig, "has no progress row for t1.outbox", "with the same options and -setup")
+
+	// A setup for polling does not publish the table. It prints that statement, because the switch begins with a stream.
+	output, code := r.Shell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox.conf -setup '` + strings.Join(options, "' '") + `'`)
+	advice, err := printed.Parse(output)
+	r.must(err)
+	step, _ := advice.Choose("")
+	statements := step.All(printed.Statement)
+	if code != exitConfig || len(statements) != 1 {
+		t.Fatalf("-setup exited with code %d, want %d and one statement:\n%s", code, exitConfig, output)
+	}
+	r.Exec(statements[0])
+	r.write("t1", "public")
+	r.relay = r.Relay(options...).Listening(t)
+	r.must(r.judge().AtLeastOnce())
 }
 
 func TestFirstEventsOfATenantArriveOnceAndInOrder(t *testing.T) {
