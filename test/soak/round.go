@@ -53,6 +53,7 @@ type round struct {
 	unconfirmed  atomic.Bool // a relay has ended with the code that announces repeats
 
 	databaseLink sync.Mutex // held during a fault of that link; see addStandby
+	tenantSetup  sync.Mutex // keeps a tenant's setup and the restarts of a mode switch apart; see addTenant
 
 	mu       sync.Mutex
 	began    time.Time

@@ -56,6 +56,8 @@ const modeSwitched = "mode-switched"
 // switchMode restarts both relays in the other mode, in either order. It may switch back without
 // waiting for the first switch to complete.
 func switchMode(ctx context.Context, r *round, f fault) error {
+	r.tenantSetup.Lock()
+	defer r.tenantSetup.Unlock()
 	if !r.plan.polling && !r.plan.deployment.recover { // otherwise it is set up, and a swapped table needs =adopt
 		if err := r.setUpProgress(ctx, r.name); err != nil {
 			return err

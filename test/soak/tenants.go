@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 const (
@@ -44,7 +47,17 @@ func (p *plan) includeList() string {
 }
 
 // addTenant creates a tenant whose application writes before, during and after its setup.
+//
+// A relay that switches to polling exits if a table is not set up. So such a switch must be complete before
+// the table is created, or begin after its setup. Restarts in either direction can cause one, because
+// a relay that still requests polling switches back.
 func addTenant(ctx context.Context, r *round, f fault) error {
+	r.tenantSetup.Lock()
+	allowSwitch := sync.OnceFunc(r.tenantSetup.Unlock)
+	defer allowSwitch()
+	if err := r.awaitSwitchToPolling(ctx); err != nil {
+		return err
+	}
 	if err := r.transaction(ctx, r.plan.deployment.createOutbox(tenantSchema(guest))...); err != nil {
 		return err
 	}
@@ -70,8 +83,21 @@ func addTenant(ctx context.Context, r *round, f fault) error {
 		}
 	}
 	r.note("%s is set up", guestTable)
+	allowSwitch()
 	pause(ctx, f.lasts)
 	return nil
+}
+
+// awaitSwitchToPolling waits until no switch to polling is pending.
+func (r *round) awaitSwitchToPolling(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, arriveTimeout)
+	defer cancel()
+	return wait.Poll(ctx, 50*time.Millisecond, func(ctx context.Context) error {
+		if !r.polls.Load() {
+			return nil
+		}
+		return r.checkMode(ctx)
+	})
 }
 
 // setUp runs -setup past the links. It is retried, because it gives up on a lock.
