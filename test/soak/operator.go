@@ -220,6 +220,13 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 		r.listsPartitions.Store(true)
 		return r.restartRelays(ctx, true)
 	}
+	if len(advice) == 0 && r.mayNeedSnapshot() {
+		followed, err := r.followSnapshotAdvice(ctx)
+		if err != nil {
+			return err
+		}
+		return r.restartRelays(ctx, followed)
+	}
 	listRetired := false
 	for _, repair := range advice {
 		r.note("operator: %s", repair)
