@@ -18,17 +18,21 @@ func (r *round) mayNeedSnapshot() bool {
 }
 
 // snapshotOptions returns the options with which a relay that has exited asks for a snapshot, or nil.
-func (r *round) snapshotOptions() ([]string, error) {
+func (r *round) snapshotOptions(ctx context.Context) ([]string, error) {
 	for _, one := range r.relays() {
 		if one.current().Running() {
 			continue
+		}
+		code, err := one.current().Wait(ctx)
+		if err != nil {
+			return nil, err
 		}
 		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
 		message, err := printed.Parse(text)
 		if err != nil {
 			return nil, err
 		}
-		if step, found := message.Choose("A snapshot resends"); found {
+		if step, found := message.Choose("A snapshot resends"); found && code == exitOperator {
 			r.note("exit: %s", text)
 			return strings.Fields(strings.Join(step.All(printed.StartOptions), " ")), nil
 		}
@@ -38,18 +42,26 @@ func (r *round) snapshotOptions() ([]string, error) {
 
 // followSnapshotAdvice takes the printed steps for a missing slot, if a relay has exited with them. The caller restarts the relays.
 func (r *round) followSnapshotAdvice(ctx context.Context) (followed bool, _ error) {
-	options, err := r.snapshotOptions()
+	options, err := r.snapshotOptions(ctx)
 	if err != nil || len(options) == 0 {
 		return false, err
 	}
+	if err := r.await(ctx, `SELECT bool_and(fresh) FROM outbox_relay`); err != nil {
+		return false, fmt.Errorf("a relay may ask for a snapshot only before it has polled the new table: %w", err)
+	}
 	r.note("operator: start once with %s", strings.Join(options, " "))
 	r.stopPruner()
+	r.note("last lines of the stopped pruner:\n%s", r.pruner.Tail(100))
 	if err := r.pruner.Close(); err != nil {
 		return false, err
 	}
 	for _, one := range r.relays() {
-		if _, err := one.stop(ctx); err != nil {
+		code, err := one.stop(ctx)
+		if err != nil {
 			return false, err
+		}
+		if code != 0 && !r.awaitsOperator(code) {
+			return false, fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
 		}
 	}
 	if err := r.streamOnce(ctx, options); err != nil {
