@@ -171,7 +171,7 @@ func (r *round) lastAdvice() ([]string, error) {
 		if one.current().Running() {
 			continue
 		}
-		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
+		text := one.lastError()
 		sql, err := firstStatements(text)
 		if err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -56,6 +57,12 @@ func (r *relay) all() []*procs.Proc {
 func (r *relay) current() *procs.Proc {
 	all := r.all()
 	return all[len(all)-1]
+}
+
+// lastError returns the error in the last line of the current process, or "".
+func (r *relay) lastError() string {
+	text, _ := procs.LineField(strings.TrimSpace(r.current().Tail(1)), "error")
+	return text
 }
 
 // signal sends a signal to the process. One that has ended did so by itself.

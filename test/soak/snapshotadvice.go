@@ -27,7 +27,7 @@ func (r *round) snapshotOptions(ctx context.Context) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, _ := procs.LineField(strings.TrimSpace(one.current().Tail(1)), "error")
+		text := one.lastError()
 		message, err := printed.Parse(text)
 		if err != nil {
 			return nil, err

@@ -45,10 +45,8 @@ func TestSwitchToPollingNeedsEveryTenantSetUp(t *testing.T) {
 	r.Relay(options...).MustEnd(t, exitConfig, "has no progress row for t1.outbox", "with the same options and -setup")
 
 	// A setup for polling does not publish the table. It prints that statement, because the switch begins with a stream.
-	output, code := r.Shell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay -config outbox.conf -setup '` + strings.Join(options, "' '") + `'`)
-	advice, err := printed.Parse(output)
-	r.must(err)
-	step, _ := advice.Choose("")
+	output, code := r.Shell(printed.AsAdministrator + `outbox-relay -config outbox.conf -setup '` + strings.Join(options, "' '") + `'`)
+	step, _ := printed.Read(t, output).Choose("")
 	statements := step.All(printed.Statement)
 	if code != exitConfig || len(statements) != 1 {
 		t.Fatalf("-setup exited with code %d, want %d and one statement:\n%s", code, exitConfig, output)
