@@ -79,7 +79,9 @@ func (r *round) finish(ctx context.Context) {
 // snapshots, a replaced table whose progress row the operator had to set up, and a new header after a crash.
 func (r *round) exactlyOnce() bool {
 	replaced := r.interventions > 0 && r.plan.has(func(k *kind) bool { return k.replaces })
-	return r.plan.transactional && r.plan.before == 0 && !replaced && !r.replaysWithAddedHeader()
+	// A relay refuses to recover a moved slot if the checkpoint's row has just been removed, and asks for a snapshot.
+	snapshot := r.plan.before > 0 || (r.tookSnapshot && r.plan.has(func(k *kind) bool { return k.removesRows }))
+	return r.plan.transactional && !snapshot && !replaced && !r.replaysWithAddedHeader()
 }
 
 func (r *round) peakMemory() int64 { return max(r.relay.peak, r.standby.peak) }

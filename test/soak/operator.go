@@ -149,7 +149,8 @@ func (r *round) advice(ctx context.Context) (repairs []string, err error) {
 		return nil, fmt.Errorf("parse the output of -check: %w\n%s", err, check.Tail(10))
 	}
 	for _, finding := range report.Checks {
-		statement := finding.Repair != "" && !strings.HasPrefix(finding.Repair, "-") // not options for a snapshot
+		// The operator takes the steps of a snapshot from the exit message, which has all of them.
+		statement := finding.Repair != "" && !strings.HasPrefix(finding.Repair, "-") && !acceptsSlot(finding.Repair)
 		if finding.Level == "error" && statement && !slices.Contains(repairs, finding.Repair) && strings.HasPrefix(finding.Check, "postgresql.") {
 			r.note("-check: %s", finding.Message)
 			repairs = append(repairs, finding.Repair)
@@ -220,12 +221,12 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 		r.listsPartitions.Store(true)
 		return r.restartRelays(ctx, true)
 	}
-	if len(advice) == 0 && r.mayNeedSnapshot() {
-		followed, err := r.followSnapshotAdvice(ctx)
-		if err != nil {
-			return err
-		}
-		return r.restartRelays(ctx, followed)
+	followed, err := r.followSnapshotAdvice(ctx, advice)
+	if err != nil {
+		return err
+	}
+	if followed {
+		return r.restartRelays(ctx, true)
 	}
 	listRetired := false
 	for _, repair := range advice {

@@ -46,6 +46,7 @@ type round struct {
 	listsPartitions atomic.Bool // or the first partition of each table
 	interventions   int         // of the operator
 	followed        []string    // the advice that the operator has executed
+	tookSnapshot    bool        // on a relay's advice
 	recoveries      int         // of the slot, as logged
 	pruned          int         // rows that are no longer in the table at the end
 
