@@ -56,6 +56,8 @@ type round struct {
 	databaseLink sync.Mutex // held during a fault of that link; see addStandby
 	tenantSetup  sync.Mutex // keeps a tenant's setup and the restarts of a mode switch apart; see addTenant
 
+	slotLosses sync.WaitGroup // the faults that lose the slot and are not over; see restartPositions
+
 	mu       sync.Mutex
 	began    time.Time
 	notes    []string // for the log of a failed round
@@ -231,9 +233,7 @@ func (r *round) suffer(ctx context.Context, planned []fault) error {
 	if err == nil {
 		r.awaitPruning(ctx)
 		defer r.watchSession(ctx)()
-		for _, f := range planned {
-			faults.Go(func() { r.happen(ctx, f) })
-		}
+		r.startFaults(ctx, planned, &faults)
 		pause(ctx, r.plan.length)
 		defer time.AfterFunc(longestWait, stop).Stop()
 	}
@@ -241,6 +241,23 @@ func (r *round) suffer(ctx context.Context, planned []fault) error {
 	stop()
 	others.Wait()
 	return errors.Join(err, loadErr)
+}
+
+// startFaults runs each fault in a goroutine of a group. It counts the slot's losses first, because another fault may wait for them.
+func (r *round) startFaults(ctx context.Context, planned []fault, group *sync.WaitGroup) {
+	for _, f := range planned {
+		if f.kind.losesSlot {
+			r.slotLosses.Add(1)
+		}
+	}
+	for _, f := range planned {
+		group.Go(func() {
+			if f.kind.losesSlot {
+				defer r.slotLosses.Done()
+			}
+			r.happen(ctx, f)
+		})
+	}
 }
 
 // happen makes one fault.

@@ -58,10 +58,14 @@ func truncateAndRestart(ctx context.Context, r *round, _ fault) error {
 
 // restartPositions runs statements that empty the outbox and restart its positions. Exactly-once delivery does not cover
 // polled rows that a slot replays after that, so a round with transactions leaves the table alone while its slot has such rows.
+//
+// Nor does it cover a slot recovery that reads the first streamed events after the restart, whose receipts the relay distrusts.
+// So such a round loses its slot first. See docs/design/exceptions.md.
 func (r *round) restartPositions(ctx context.Context, statements ...string) error {
 	if !r.plan.transactional {
 		return r.whenDrained(ctx, statements...)
 	}
+	r.slotLosses.Wait()
 	return r.whenDrained(ctx, `DO $$ BEGIN
 		IF to_regclass('outbox_relay') IS NOT NULL THEN
 			PERFORM FROM pg_replication_slots, outbox_relay p WHERE database = current_database()
