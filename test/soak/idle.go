@@ -60,9 +60,7 @@ func (r *round) sufferAfterIdleTime(ctx context.Context) error {
 		r.fail("idle time: %v", err)
 	}
 	var faults sync.WaitGroup
-	for _, f := range r.plan.faults {
-		faults.Go(func() { r.happen(ctx, f) })
-	}
+	r.startFaults(ctx, r.plan.faults, &faults)
 	faults.Wait()
 	pruner, err := r.launchPruner()
 	if err != nil {

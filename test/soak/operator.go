@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -33,6 +34,36 @@ const maxInterventions = 4
 // awaitsOperator reports whether an exit code is a permitted response to the round's actions.
 func (r *round) awaitsOperator(code int) bool {
 	return r.plan.mayHalt() && (code == exitConfig || code == exitOperator)
+}
+
+// bothAwaitOperator reports whether both relays have exited with such a code.
+func (r *round) bothAwaitOperator(ctx context.Context) bool {
+	for _, one := range r.relays() {
+		proc := one.current()
+		if proc.Running() {
+			return false
+		}
+		if code, err := proc.Wait(ctx); err != nil || !r.awaitsOperator(code) {
+			return false
+		}
+	}
+	return true
+}
+
+// untilBothAwaitOperator returns a context that ends once both relays need the operator, or after connectTimeout.
+func (r *round) untilBothAwaitOperator(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		for ctx.Err() == nil && !r.bothAwaitOperator(ctx) {
+			pause(ctx, 50*time.Millisecond)
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
 }
 
 // settle is the oracle for actions: every committed event reaches Kafka, or no relay is ready and the
