@@ -79,8 +79,7 @@ func (r *round) finish(ctx context.Context) {
 // snapshots, a replaced table whose progress row the operator had to set up, and a new header after a crash.
 func (r *round) exactlyOnce() bool {
 	replaced := r.interventions > 0 && r.plan.has(func(k *kind) bool { return k.replaces })
-	// A relay refuses to recover a moved slot if the checkpoint's row has just been removed, and asks for a snapshot.
-	snapshot := r.plan.before > 0 || (r.tookSnapshot && r.plan.has(func(k *kind) bool { return k.removesRows }))
+	snapshot := r.plan.before > 0 || r.tookSnapshot
 	return r.plan.transactional && !snapshot && !replaced && !r.replaysWithAddedHeader()
 }
 

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -48,22 +47,6 @@ func (r *round) bothAwaitOperator(ctx context.Context) bool {
 		}
 	}
 	return true
-}
-
-// untilBothAwaitOperator returns a context that ends once both relays need the operator, or after connectTimeout.
-func (r *round) untilBothAwaitOperator(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		defer cancel()
-		for ctx.Err() == nil && !r.bothAwaitOperator(ctx) {
-			pause(ctx, 50*time.Millisecond)
-		}
-	})
-	return ctx, func() {
-		cancel()
-		watcher.Wait()
-	}
 }
 
 // settle is the oracle for actions: every committed event reaches Kafka, or no relay is ready and the

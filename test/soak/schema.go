@@ -80,10 +80,20 @@ func addPartitions(ctx context.Context, r *round, f fault) error {
 	return r.steps(ctx, f, append(nextPartition(1), nextPartition(2)...)...)
 }
 
+const refusedForDeletedRows = "Reason: rows were deleted from public.outbox after the checkpoint"
+
 // rotatePartitions removes the old partition once it is delivered, as a retention job would.
+//
+// To a slot recovery, the new partition can look like deleted rows; see docs/design/exceptions.md. Nothing is delivered then
+// until the operator comes, after the faults, so the old partition stays.
 func rotatePartitions(ctx context.Context, r *round, f fault) error {
 	if err := r.steps(ctx, f, nextPartition(1)...); err != nil {
 		return err
 	}
-	return r.whenDrained(ctx, []string{`DROP TABLE day_0`, `ALTER TABLE outbox DETACH PARTITION day_0`, `TRUNCATE day_0`}[f.lot%3])
+	err := r.whenDrained(ctx, []string{`DROP TABLE day_0`, `ALTER TABLE outbox DETACH PARTITION day_0`, `TRUNCATE day_0`}[f.lot%3])
+	if err != nil && r.bothAwaitOperator(ctx) && r.logged(refusedForDeletedRows) > 0 {
+		r.note("both relays have refused a recovery, so day_0 stays: %v", err)
+		return nil
+	}
+	return err
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,11 @@ import (
 func (r *round) replacedBeforeFirstSlot() bool {
 	replacesOnlyTable := r.plan.deployment.tenants == 0 && r.plan.has(func(k *kind) bool { return k.replaces })
 	return replacesOnlyTable && r.plan.polling && !r.polls.Load() && r.logged("replication slot created") == 0
+}
+
+// mayRefuseRecovery reports whether an action can leave the table different from its checkpoint, so that a recovery might miss events.
+func (p *plan) mayRefuseRecovery() bool {
+	return p.has(func(k *kind) bool { return k.removesRows || k.reorders })
 }
 
 // acceptsSlot reports whether a repair accepts a slot that was moved. That statement is only one step of a procedure:
@@ -79,6 +85,9 @@ func (r *round) followSnapshotAdvice(ctx context.Context, repairs []string) (fol
 	advice, found, err := r.findSnapshotAdvice(ctx)
 	if err != nil || !found {
 		return false, err
+	}
+	if moved && !r.plan.mayRefuseRecovery() {
+		return false, errors.New("a relay has refused to recover a moved slot, although no action has removed rows or reused positions")
 	}
 	if replaced {
 		if err := r.await(ctx, `SELECT bool_and(fresh) FROM outbox_relay`); err != nil {

@@ -43,15 +43,9 @@ func (r *round) await(ctx context.Context, sql string, args ...any) error {
 
 // whenDrained blocks the writers until Kafka has every committed event, and then runs statements
 // before they continue. Polling cannot send a row that is removed before it is read.
-//
-// Nothing drains while both relays wait for the operator, who comes only after the faults. The statements are then left out.
 func (r *round) whenDrained(ctx context.Context, statements ...string) error {
 	return r.withConn(ctx, func(conn *pgx.Conn) error {
-		if r.bothAwaitOperator(ctx) {
-			r.note("both relays have exited, so this is left out: %s", statements)
-			return nil
-		}
-		ctx, cancel := r.untilBothAwaitOperator(ctx)
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, `LOCK outbox IN EXCLUSIVE MODE`); err != nil {
