@@ -34,7 +34,7 @@ type kind struct {
 	tenants   bool     // needs a second tenant, a progress row for each, and a table list that matches a new one
 	layouts   []layout // the tables that it applies to; nil means all
 
-	removesRows bool // it empties the outbox or changes its partitions, which a slot recovery can take for lost events
+	blocksRecovery bool // it removes rows or reuses positions, so the relays may refuse a slot recovery
 
 	do func(ctx context.Context, r *round, f fault) error
 }

@@ -15,7 +15,7 @@ func schemaKinds() []*kind {
 		{name: "table-swapped", uses: table, weight: 3, halts: true, replaces: true, layouts: identity, do: swapDrainedTable},
 		{name: "table-swapped-undrained", uses: table, weight: 2, halts: true, replaces: true, reorders: true, polls: true, layouts: identity, do: swapTable},
 		{name: "table-becomes-partition", uses: table, weight: 2, halts: true, replaces: true, layouts: []layout{serialTable}, do: attachToNewParent},
-		{name: "partitions-rotated", uses: table, weight: 4, halts: true, removesRows: true, layouts: partitioned, do: rotatePartitions},
+		{name: "partitions-rotated", uses: table, weight: 4, halts: true, blocksRecovery: true, layouts: partitioned, do: rotatePartitions},
 		{name: partitionsAdded, uses: table, weight: 3, gentle: true, layouts: partitioned, do: addPartitions},
 	}
 }

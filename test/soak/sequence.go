@@ -14,9 +14,9 @@ func sequenceKinds() []*kind {
 		{name: "sequence-raised", uses: table, weight: 3, gentle: true, do: raiseSequence},
 		{name: "sequence-altered", uses: table, weight: 3, gentle: true, do: alterSequence},
 		{name: "sequence-cached", uses: table, weight: 2, halts: true, reorders: true, do: cacheSequence},
-		{name: "sequence-set-back", uses: table, weight: 6, halts: true, reorders: true, do: setSequenceBack},
-		{name: "sequence-reset-emptied", uses: table, weight: 3, halts: true, removesRows: true, do: resetEmptiedTable},
-		{name: "truncate-restart", uses: table, weight: 4, halts: true, removesRows: true, do: truncateAndRestart},
+		{name: "sequence-set-back", uses: table, weight: 6, halts: true, reorders: true, blocksRecovery: true, do: setSequenceBack},
+		{name: "sequence-reset-emptied", uses: table, weight: 3, halts: true, blocksRecovery: true, do: resetEmptiedTable},
+		{name: "truncate-restart", uses: table, weight: 4, halts: true, blocksRecovery: true, do: truncateAndRestart},
 		{name: "id-ahead-same-transaction", uses: table, weight: 4, gentle: true, do: fetchInSameTransaction},
 		{name: "id-ahead-earlier-transaction", uses: table, weight: 4, gentle: true, layouts: []layout{serialTable, partitionedTable}, do: fetchInEarlierTransaction},
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
@@ -16,11 +17,6 @@ import (
 func (r *round) replacedBeforeFirstSlot() bool {
 	replacesOnlyTable := r.plan.deployment.tenants == 0 && r.plan.has(func(k *kind) bool { return k.replaces })
 	return replacesOnlyTable && r.plan.polling && !r.polls.Load() && r.logged("replication slot created") == 0
-}
-
-// mayRefuseRecovery reports whether an action can leave the table different from its checkpoint, so that a recovery might miss events.
-func (p *plan) mayRefuseRecovery() bool {
-	return p.has(func(k *kind) bool { return k.removesRows || k.reorders })
 }
 
 // acceptsSlot reports whether a repair accepts a slot that was moved. That statement is only one step of a procedure:
@@ -86,7 +82,7 @@ func (r *round) followSnapshotAdvice(ctx context.Context, repairs []string) (fol
 	if err != nil || !found {
 		return false, err
 	}
-	if moved && !r.plan.mayRefuseRecovery() {
+	if moved && !r.plan.has(func(k *kind) bool { return k.blocksRecovery }) {
 		return false, errors.New("a relay has refused to recover a moved slot, although no action has removed rows or reused positions")
 	}
 	if replaced {
@@ -112,6 +108,10 @@ func (r *round) takeSnapshot(ctx context.Context, advice snapshotAdvice) error {
 		if code != 0 && !r.awaitsOperator(code) {
 			return fmt.Errorf("a relay exited with code %d; last lines:\n%s", code, one.current().Tail(10))
 		}
+	}
+	// The snapshot excuses only the duplicates that follow.
+	if report := judge.Judge(r.committed(ctx), r.consumer.Records()); r.exactlyOnce() && report.Repeats() > 0 {
+		return fmt.Errorf("duplicates despite transactions, before the snapshot: %v", report)
 	}
 	for _, statement := range advice.statements {
 		r.note("operator: %s", statement)
