@@ -245,6 +245,10 @@ func TestWarnsAboutRowsThatCannotBePolled(t *testing.T) {
 	if err := json.Unmarshal([]byte(log.await(t, "position below 1")), &warning); err != nil || warning.Rows != 1 {
 		t.Fatalf("%+v, %v", warning, err)
 	}
+	before, _, _ := strings.Cut(warning.Error, "UPDATE ")
+	if !strings.Contains(before, "merely updated") || !strings.Contains(before, "end on an old event") {
+		t.Errorf("the statement comes without its risk: %s", warning.Error)
+	}
 	db.Exec(t, printed.SQL(t, warning.Error))
 	rows(r).want(t, "zero")
 }

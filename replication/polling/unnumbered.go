@@ -58,7 +58,10 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.
 	}
 	if found > u.found {
 		o.log.Warn().Int64("rows", found).Err(repair.SQL(
-			fmt.Errorf("the application must leave column %s to its default. If these rows are undelivered events, number them to send them", s.cfg.Position),
+			fmt.Errorf("the application must leave column %s to its default. "+
+				"Rows from before the setup count too if they were merely updated, as by a poller that marks them as sent. "+
+				"Numbering those would send them again after newer events, so their keys would end on an old event. "+
+				"Only if all of these rows are undelivered events, number them to send them", s.cfg.Position),
 			o.numbered.SQL(`UPDATE $outbox SET $position = DEFAULT WHERE `)+condition)).
 			Msg("rows that were written after the setup have a position below 1, and are not sent")
 	}
