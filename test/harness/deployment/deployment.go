@@ -92,6 +92,22 @@ type Deployment struct {
 // database that -setup has prepared. Without Config.Table, -setup also creates the outboxes, so slot recovery is on.
 func Recommended(t *testing.T, config Config) *Deployment {
 	t.Helper()
+	d := withSharedConfig(t, config)
+	d.SetUp()
+	d.createLedger()
+	return d
+}
+
+// BeforeSetup is Recommended before -setup has run: the database has only Config.Table.
+func BeforeSetup(t *testing.T, config Config) *Deployment {
+	t.Helper()
+	d := withSharedConfig(t, config)
+	d.createLedger()
+	return d
+}
+
+func withSharedConfig(t *testing.T, config Config) *Deployment {
+	t.Helper()
 	d := newDeployment(t, config)
 	d.relayConfig, d.prunerConfig = sharedConfig, sharedConfig
 	options := d.relayOptions()
@@ -100,8 +116,6 @@ func Recommended(t *testing.T, config Config) *Deployment {
 	}
 	d.writeConfig(sharedConfig, append(options, config.Options...))
 	d.createSchemas()
-	d.SetUp()
-	d.createLedger()
 	return d
 }
 
