@@ -19,7 +19,7 @@ import (
 // and then look at every server. Their names begin with TestLeftSlot, by which make delivery leaves them to make race.
 
 const (
-	formerPrimaryMessage = "after a switchover, drop the slot on the former primary"
+	formerPrimaryMessage = "after a switchover, drop the slot on the former primary, unless it is a permanent slot of Patroni"
 	skipMessage          = "skipping the slot's events that were delivered from another server"
 )
 

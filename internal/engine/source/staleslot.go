@@ -15,6 +15,7 @@ const staleSlotLink = "docs/postgresql.md#a-slot-that-stays-behind"
 var _ progress.StaleSlotReporter = (*reporter)(nil)
 
 // dropOnStandbySQL does nothing on a primary, and spares the synchronized copy of a failover slot.
+// Patroni's copy of a permanent slot looks like a forgotten slot, so the message must except it.
 // It reads the column synced through JSON, because that exists only from PostgreSQL 17 on.
 func dropOnStandbySQL(slot string) string {
 	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s WHERE slot_name = " + replication.Literal(slot) +
@@ -24,8 +25,10 @@ func dropOnStandbySQL(slot string) string {
 // slotMayRemain is called when a recovery starts because this server has no slot.
 func (r *reporter) slotMayRemain(slot string) {
 	r.log.Warn().Str("statement", dropOnStandbySQL(slot)).Str("see", staleSlotLink).
-		Msg("after a switchover, drop the slot on the former primary: once that is a standby server, run this statement in its outbox database; " +
-			"that slot retains WAL, and can keep this server from vacuuming its catalogs")
+		Msg("after a switchover, drop the slot on the former primary, unless it is a permanent slot of Patroni: " +
+			"once that server is a standby, run this statement in its outbox database; " +
+			"a forgotten slot retains WAL, and can keep this server from vacuuming its catalogs; " +
+			"after a restore or an upgrade of a single server, there is nothing to drop")
 }
 
 // SkippedDelivered implements progress.StaleSlotReporter.
