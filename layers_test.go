@@ -152,7 +152,11 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/pruner/catalog",                              // the order of these queries is part of the proof
 			"internal/pruner/prune/setup.go", "internal/setup/ddl", // scripts that run without our programs
 		}},
-		{"begins a transaction; use pgsession.Tx", `ISOLATION LEVEL`, []string{"internal/postgres/pgsession"}},
+		{"begins a transaction; use pgsession.Tx", `ISOLATION LEVEL`, []string{
+			"internal/postgres/pgsession",
+			// These only print the statement for an operator.
+			"internal/base/repair/lock.go", "internal/setup/ddl", "internal/setup/provision/migration.go",
+		}},
 		{"queries a position's sequence; use dbstate.Position", `\b(seqcache|seqincrement)\b`, []string{
 			"internal/postgres/dbstate", "internal/progress/cursor",
 		}},

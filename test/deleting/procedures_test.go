@@ -195,8 +195,8 @@ func TestProcedureForHaltedPolling(t *testing.T) {
 	r.relay = r.Relay().Streaming(t)
 	r.checkpointRows()
 	message := r.exitAfter(execute(resetSequenceSQL), exitConfig)
-	block := regexp.MustCompile(`\tDO .*`) // it has OIDs and transaction ids
-	printed.Golden(t, "polling-halted", block.ReplaceAllLiteralString(message, "\tDO $$ the repair $$;"))
+	block := regexp.MustCompile(`DO \$\$ .* \$\$`) // it has OIDs and transaction ids
+	printed.Golden(t, "polling-halted", block.ReplaceAllLiteralString(message, "DO $$ the repair $$"))
 	r.resolve(printed.Read(t, message).Steps)
 }
 

@@ -45,7 +45,7 @@ func (d *deployment) followAdvice(t *testing.T, exitCode int, text string, args 
 		if strings.Contains(finding.Message, text) {
 			conn := d.Connect(t)
 			statements := strings.Split(finding.Repair, ";")
-			if strings.HasPrefix(finding.Repair, "DO ") {
+			if strings.Contains(finding.Repair, "DO $") {
 				statements = []string{finding.Repair}
 			}
 			for _, statement := range statements {

@@ -8,3 +8,10 @@ const LockTimeout = "2s"
 func WithLockTimeout(statement string) string {
 	return "BEGIN; SET LOCAL lock_timeout = '" + LockTimeout + "'; " + statement + "; COMMIT"
 }
+
+// ReadCommitted wraps a statement that locks a table and then reads it, for an operator to run. At a stricter default
+// isolation level, its snapshot would precede the lock, and miss the rows of the writers that it has waited for.
+// PostgreSQL rejects the result inside a transaction that already has such a snapshot.
+func ReadCommitted(statement string) string {
+	return "BEGIN ISOLATION LEVEL READ COMMITTED; " + statement + "; COMMIT"
+}

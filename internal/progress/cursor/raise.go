@@ -18,7 +18,8 @@ type Widening struct {
 	// the rewrite, which gives every row the transaction id of the column.
 	HidesUnnumbered bool
 
-	sql string
+	sql      string
+	rewrites bool
 }
 
 // ForRaise returns the table with the Widening that it needs if its sequence moves past every row, and past done.
@@ -44,16 +45,23 @@ func (t *Table) ForRaise(ctx context.Context, conn *pgx.Conn, done int64) (*Tabl
 			Notice:          "Raising the sequence would leave it near its end, so the statement first " + position.DescribeWidening(),
 			HidesUnnumbered: unnumbered && position.Rewrites,
 			sql:             position.WidenSQL() + "; ",
+			rewrites:        position.Rewrites,
 		}
 	}
 	return &planned, nil
 }
 
-// RaisingBlock returns a DO block that keeps writers out of the table while its statements raise the sequence. The Widening
+// RaisingBlock returns a transaction that keeps writers out of the table while its statements raise the sequence. The Widening
 // is part of it, because a rewrite without the rest would remove the evidence of the reuse, and the rest alone would stop the writers.
 func (t *Table) RaisingBlock(statements string) string {
-	return repair.DoBlock("", ` BEGIN SET LOCAL lock_timeout = '`+repair.LockTimeout+`'; `+t.Widening.sql+
-		`LOCK TABLE `+t.Name.SQL()+` IN EXCLUSIVE MODE; `+statements+`; END `)
+	// An insert locks the table and then the sequence, so the other order would deadlock with it. The first lock has
+	// the final mode, because an upgrade would deadlock with a writer that has read the table and waits to insert.
+	mode := "EXCLUSIVE"
+	if t.Widening.rewrites {
+		mode = "ACCESS EXCLUSIVE"
+	}
+	return repair.ReadCommitted(repair.DoBlock("", ` BEGIN SET LOCAL lock_timeout = '`+repair.LockTimeout+`'; `+
+		`LOCK TABLE `+t.Name.SQL()+` IN `+mode+` MODE; `+t.Widening.sql+statements+`; END `))
 }
 
 // RaiseSQL returns the statement that moves the sequence past every row. It is safe while the application writes.
