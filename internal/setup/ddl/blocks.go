@@ -20,6 +20,8 @@ const GrantCode = "01OR2"
 
 // Each of these PL/pgSQL blocks is idempotent, and handles the table in the variable outbox_name.
 var (
+	//go:embed isolation.sql
+	isolationBlock string // precedes the locks of trackBlock
 	//go:embed table.sql
 	tableBlock string
 	//go:embed track.sql
@@ -54,18 +56,24 @@ type Start struct {
 
 // Track returns the statement that adds a table's position column and progress row.
 func (s *Setup) Track(name replication.Name, start Start) string {
-	return s.forEach([]replication.Name{name}, start.FirstIf, s.track(start))
+	return s.forEach([]replication.Name{name}, start.FirstIf, isolationBlock, beginBlock, s.track(start))
 }
 
 // ReportSkipped returns a statement that warns about the rows that will not be sent.
 func (s *Setup) ReportSkipped(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, skippedBlock)
+	return s.forEach([]replication.Name{name}, Never, beginBlock, skippedBlock)
 }
 
 // ReportUnpublished is ReportSkipped for a table without a position that was just published.
 func (s *Setup) ReportUnpublished(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, unpublishedBlock)
+	return s.forEach([]replication.Name{name}, Never, beginBlock, unpublishedBlock)
 }
+
+// beginBlock precedes the other blocks, but follows isolationBlock, whose commit would end its settings.
+const beginBlock = `SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
+SET LOCAL client_min_messages = warning;
+is_new := false;
+`
 
 func (s *Setup) track(start Start) string {
 	var results, survey, adopt string
@@ -89,7 +97,7 @@ const AttachableIndexSQL = `(indnatts = 1 AND NOT indisunique AND indclass[0] IN
 
 // IndexIfSmall returns a statement that indexes the position, or warns that the table is too large to do that while writers wait.
 func (s *Setup) IndexIfSmall(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, index("WARNING", "outbox-relay -setup"))
+	return s.forEach([]replication.Name{name}, Never, beginBlock, index("WARNING", "outbox-relay -setup"))
 }
 
 // index returns indexBlock with the level of its message for a large table, and with what completes the setup then.
@@ -148,10 +156,7 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$attachable", AttachableIndexSQL,
 		"$members", dbstate.MembersSQL("ARRAY[target::oid]"),
 		"$usable", dbstate.UsablePositionSQL,
-	).Replace(indent(indent(`SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
-SET LOCAL client_min_messages = warning;
-is_new := false;
-` + strings.Join(blocks, "") + commit)))
+	).Replace(indent(indent(strings.Join(blocks, "") + commit)))
 	return do(`DECLARE
     outbox_name text;
     is_new boolean;

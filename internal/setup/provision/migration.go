@@ -22,6 +22,7 @@ const (
 `
 	existingOutboxHeader = `-- Prepares an existing outbox for outbox-relay and outbox-pruner. Run this once, in one transaction.
 -- The roles must exist. Rows that no replication slot holds by then are sent only with -snapshot.mode initial.
+SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 
 `

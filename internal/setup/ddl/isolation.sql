@@ -1,0 +1,10 @@
+-- The next block must see the rows of the writers that its lock waits for. At a stricter isolation level than
+-- read committed, the snapshot precedes the lock, so begin a new transaction, unless this one is the caller's.
+IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') AND to_regclass(outbox_name) IS NOT NULL THEN
+    IF transaction_timestamp() < statement_timestamp() OR pg_current_xact_id_if_assigned() IS NOT NULL THEN
+        RAISE EXCEPTION 'cannot set up % in a % transaction, which would miss concurrent inserts', outbox_name, current_setting('transaction_isolation')
+            USING HINT = 'Run SET default_transaction_isolation = ''read committed'' in this session, and then this SQL again.';
+    END IF;
+    COMMIT;
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+END IF;

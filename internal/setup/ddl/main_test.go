@@ -1,0 +1,11 @@
+package ddl_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
