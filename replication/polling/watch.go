@@ -75,9 +75,11 @@ func awaitSample(result <-chan Sample, observe func(Sample)) Sample {
 
 func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sample) {
 	began := time.Now()
+	var readOnly bool
 	err := conn.Do(pinnedsql.WithLongTimeout(ctx), func(ctx context.Context, conn *pgx.Conn) error {
 		s = Sample{At: began}
 		err := s.fill(ctx, c, conn)
+		readOnly = pgsession.ReadOnlyByDefault(conn.PgConn())
 		if _, misconfigured := errors.AsType[*replication.Problem](err); misconfigured {
 			s.Setup, err = err, nil
 		}
@@ -89,6 +91,9 @@ func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sampl
 	if err != nil {
 		conn.Close()
 		return Sample{At: began, Err: err}
+	}
+	if readOnly { // this session would report that problem even after its repair
+		conn.Close()
 	}
 	return s
 }

@@ -137,6 +137,12 @@ func Direct(conn *pgconn.PgConn) bool {
 	return direct
 }
 
+// ReadOnlyByDefault reports whether default_transaction_read_only is on. A session keeps the value that its
+// database or role had when it began, so only a new connection notices that the setting was removed.
+func ReadOnlyByDefault(conn *pgconn.PgConn) bool {
+	return conn.ParameterStatus("default_transaction_read_only") == "on"
+}
+
 // extraSQL is LocalSQL for a direct connection, which needs only the extra settings. Every
 // supported version of PostgreSQL must have them.
 func extraSQL(extra Settings) string {

@@ -84,7 +84,7 @@ func (c *connection) broken() bool { return c.conn.IsClosed() }
 
 // A connection that began while the database or role was read-only by default would stay so after that setting is removed.
 func (c *connection) reconnect(ctx context.Context) error {
-	if !c.conn.IsClosed() && c.conn.PgConn().ParameterStatus("default_transaction_read_only") != "on" {
+	if !c.conn.IsClosed() && !pgsession.ReadOnlyByDefault(c.conn.PgConn()) {
 		return nil
 	}
 	ctx, cancel := pinnedsql.Bound(ctx)
