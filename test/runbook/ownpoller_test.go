@@ -57,7 +57,6 @@ func startOwnPoller(t *testing.T, d *deployment.Deployment, deletes bool) (stop 
 	return stop
 }
 
-// sendBatch holds no lock while it waits for Kafka, so that a slow machine cannot run the setup into its lock timeout.
 func (p ownPoller) sendBatch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deployment.Timeout)
 	defer cancel()

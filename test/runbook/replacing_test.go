@@ -214,7 +214,7 @@ func (r *replacement) switchToRelay() {
 	}
 	r.AwaitDelivery()
 	r.relay.AwaitReady(r.t)
-	if !r.deletes && !r.serial && !r.snapshot {
+	if r.polls && !r.deletes && !r.serial && !r.snapshot { // a relay that polls only briefly may give up a slow search for such rows
 		_, err := r.relay.WaitLog(r.Context(), 0, procs.All(procs.Contains(r.quoted("have a position below 1")), procs.Contains("merely updated")))
 		r.must(err)
 	}
@@ -297,7 +297,16 @@ func (r *replacement) goBack() {
 		_, rest, _ := strings.Cut(mark, "\n")
 		mark = r.quoted("DELETE FROM outbox o WHERE EXISTS (") + rest
 	}
+	if changed := r.changedAfter(`UPDATE outbox_relay SET lease_until = 'infinity'`, mark); changed > 0 {
+		r.t.Errorf("%d rows of a halted table count as sent", changed)
+	}
 	r.Exec(mark)
+	if !r.deletes && !r.snapshot {
+		unmarkOlder := `UPDATE outbox SET sent_at = NULL WHERE ` + position + ` <= (SELECT start_position FROM outbox_relay)`
+		if changed := r.changedAfter(unmarkOlder, mark); changed > 0 {
+			r.t.Errorf("%d rows from before the setup count as sent without a snapshot", changed)
+		}
+	}
 	if !deployment.Query[bool](r.Deployment, `WITH discarded AS (DELETE FROM outbox WHERE aggregateid = 'dead' AND sent_at IS NULL RETURNING 1)
 		SELECT count(*) = 1 FROM discarded`) {
 		r.t.Error("the dead letter counts as sent")
@@ -312,6 +321,19 @@ func (r *replacement) goBack() {
 		r.t.Errorf("the removal has left %q", remains)
 	}
 	r.AwaitDelivery()
+}
+
+// changedAfter returns how many rows a statement would change after another one, and undoes both.
+func (r *replacement) changedAfter(first, statement string) int64 {
+	r.t.Helper()
+	tx, err := r.Connect().Begin(r.Context())
+	r.must(err)
+	_, err = tx.Exec(r.Context(), first)
+	r.must(err)
+	tag, err := tx.Exec(r.Context(), statement)
+	r.must(err)
+	r.must(tx.Rollback(r.Context()))
+	return tag.RowsAffected()
 }
 
 // requireOnlyUnsentRowsLeft requires that the poller will send nothing again that the relay has sent.
