@@ -8,24 +8,28 @@ import (
 func TestPrintedSetupSeesAConcurrentInsertInASerializableDatabase(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		command string
-		adopts  bool
+		form, psql    string
+		joins, adopts bool
 	}{
-		"migration": {command: " -print-ddl=migration" + toPSQL + " -1 -f -"},
-		"script":    {command: " -print-ddl" + toPSQL},
-		"adoption":  {command: " -print-ddl=adopt" + toPSQL, adopts: true},
+		"script":                       {form: "plain"},
+		"adoption":                     {form: "adopt", adopts: true},
+		"migration of a further table": {form: "migration", psql: " -1 -f -", joins: true, adopts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, debeziumOutbox)
 			r.exec("ALTER DATABASE " + r.db.Name + " SET default_transaction_isolation = serializable")
+			command := r.command + " -mode polling"
+			if test.joins {
+				r.mustShell(command + " -table.include.list public.first -print-ddl=migration" + toPSQL + test.psql)
+				command += " -table.include.list public.first,public.outbox"
+			}
 			writer := r.db.Connect(t)
 			if _, err := writer.Exec(t.Context(), "BEGIN; "+writeSQL("outbox", 1, 1)); err != nil {
 				t.Fatal(err)
 			}
 			// A busy machine could reach the lock timeout.
-			command := r.command + " -mode polling"
-			script := command + strings.Replace(test.command, toPSQL, ` | sed "s/'2s'/'1min'/"`+toPSQL, 1)
+			script := command + " -print-ddl=" + test.form + ` | sed "s/'2s'/'1min'/"` + toPSQL + test.psql
 			var out string
 			ended := make(chan error, 1)
 			go func() {
