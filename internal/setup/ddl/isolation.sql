@@ -3,7 +3,7 @@
 IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') AND to_regclass(outbox_name) IS NOT NULL THEN
     IF transaction_timestamp() < statement_timestamp() OR pg_current_xact_id_if_assigned() IS NOT NULL THEN
         RAISE EXCEPTION 'cannot set up % in a % transaction, which would miss concurrent inserts', outbox_name, current_setting('transaction_isolation')
-            USING HINT = 'Run SET default_transaction_isolation = ''read committed'' in this session, and then this SQL again.';
+            USING HINT = 'Begin the transaction with BEGIN ISOLATION LEVEL READ COMMITTED, or run this SQL with psql outside a transaction.';
     END IF;
     COMMIT;
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
