@@ -12,6 +12,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -26,7 +27,7 @@ type Facts struct {
 }
 
 // Endpoint is an address and whether a connection, authenticated as configured,
-// could be made.
+// could be made. A bootstrap server must also list the brokers.
 type Endpoint struct {
 	Addr string
 	Err  error
@@ -45,7 +46,8 @@ type TopicFacts struct {
 	Leaderless int   // partitions without a leader
 	Write      error // this user may not write; nil if it may or the cluster does not say
 	// MinInSync and MaxBytes are min.insync.replicas and max.message.bytes; 0 if
-	// ConfigErr says why they are not known.
+	// ConfigErr says why they are not known. For a missing topic, ConfigErr says why
+	// its creation could not be tested.
 	MinInSync, MaxBytes int
 	ConfigErr           error
 }
@@ -70,7 +72,7 @@ func Check(ctx context.Context, cfg Config, topics Topics) (*Facts, error) {
 	s := &Facts{}
 	defer k.close()
 	for _, addr := range cfg.BootstrapServers {
-		s.Bootstrap = append(s.Bootstrap, Endpoint{addr, k.reach(addr)})
+		s.Bootstrap = append(s.Bootstrap, Endpoint{addr, k.bootstrap(addr, new(brokerlist.List))})
 	}
 	if k.conn == nil {
 		var failed unreachable
@@ -95,15 +97,32 @@ type checker struct {
 // reach connects to an address and keeps the first connection.
 func (k *checker) reach(addr string) error {
 	c, err := k.connect(addr)
-	switch {
-	case err != nil:
+	if err == nil {
+		k.keepFirst(c)
+	}
+	return err
+}
+
+// bootstrap is reach for an address that must also list the brokers, which it stores in known.
+func (k *checker) bootstrap(addr string, known *brokerlist.List) error {
+	c, err := k.connect(addr)
+	if err != nil {
 		return err
-	case k.conn == nil:
+	}
+	if _, err := c.learnBrokers(known); err != nil {
+		c.close()
+		return fmt.Errorf("%w; the address must be that of a broker's listener, and not of a controller's", err)
+	}
+	k.keepFirst(c)
+	return nil
+}
+
+func (k *checker) keepFirst(c *conn) {
+	if k.conn == nil {
 		k.conn = c
-	default:
+	} else {
 		c.close()
 	}
-	return nil
 }
 
 // checkAttempts take a few seconds, with the backoff between them.
@@ -151,8 +170,8 @@ func (k *checker) facts(s *Facts, want Topics) error {
 		return err
 	}
 	if want.Trial != "" && s.named(want.Trial) && k.cfg.TopicCreation.Enable {
-		if err := k.mayCreate(want.Trial); err != nil {
-			s.Topics = append(s.Topics, TopicFacts{Name: want.Trial, Missing: true, Err: err})
+		if t := k.toBeCreated(want.Trial); t.Err != nil || t.ConfigErr != nil {
+			s.Topics = append(s.Topics, t)
 		}
 	}
 	return nil
@@ -221,8 +240,7 @@ func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
 	t := TopicFacts{Name: m.Name, Partitions: len(m.Partitions)}
 	switch {
 	case m.Err == sarama.ErrUnknownTopicOrPartition && k.cfg.creates(m.Name):
-		t.Missing, t.Err = true, k.mayCreate(m.Name)
-		return t
+		return k.toBeCreated(m.Name)
 	case m.Err == sarama.ErrUnknownTopicOrPartition:
 		t.Missing, t.Err = true, k.leftToBrokers(m.Name)
 		return t
@@ -270,16 +288,29 @@ func (k *checker) limits(topic string) (minInSync, maxBytes int, err error) {
 	return minInSync, maxBytes, err
 }
 
-// mayCreate has the cluster check the creation of a topic, which it then leaves.
-func (k *checker) mayCreate(name string) error {
-	made, err := k.conn.createTopic(k.cfg, name, true)
-	if err != nil {
-		return err
+// toBeCreated has the cluster validate the creation of a missing topic, without creating it.
+func (k *checker) toBeCreated(name string) TopicFacts {
+	t := TopicFacts{Name: name, Missing: true}
+	switch made, err := k.conn.createTopic(k.cfg, name, true); {
+	case err != nil:
+		t.Err = err
+	case made.code == sarama.ErrNotController:
+		t.ConfigErr = k.notController()
+	default:
+		t.Err = k.creationError(name, made)
 	}
-	err = fmt.Errorf("topic %q cannot be created: %s: %s (%w)", name, codeName(made.code), made.text, made.code)
+	return t
+}
+
+// notController explains why a trial at a broker of a cluster with ZooKeeper has shown nothing.
+func (k *checker) notController() error {
+	return fmt.Errorf("only the controller can tell, and broker %s is not the controller", k.conn.addr)
+}
+
+func (k *checker) creationError(name string, made creation) error {
+	err := fmt.Errorf("topic %q cannot be created: %s: %s (%w)", name, codeName(made.code), made.text, made.code)
 	switch made.code {
-	case sarama.ErrNoError, sarama.ErrTopicAlreadyExists, // somebody else has made it
-		sarama.ErrNotController: // of a cluster with ZooKeeper: nothing was found out
+	case sarama.ErrNoError, sarama.ErrTopicAlreadyExists: // somebody else has made it
 		return nil
 	case sarama.ErrRequestTimedOut, sarama.ErrThrottlingQuotaExceeded:
 		return err

@@ -2,11 +2,14 @@ package kafka_test
 
 import (
 	"context"
+	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 )
@@ -65,5 +68,62 @@ func TestPingAcceptsASlowBrokerAmongSilentOnes(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// advertise makes every broker list only these addresses.
+func (c *cluster) advertise(addrs []string) {
+	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		resp := req.ResponseKind().(*kmsg.MetadataResponse)
+		for id, addr := range addrs {
+			at := netip.MustParseAddrPort(addr)
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: int32(id), Host: at.Addr().String(), Port: int32(at.Port())})
+		}
+		return resp, nil, true
+	})
+}
+
+// A rollout would stop a working leader for a standby that reaches only its bootstrap server.
+func TestPingNeedsOneListedBroker(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, kfake.NumBrokers(3))
+	c.advertise(c.Addrs()[1:])
+	cfg := c.config()
+	cfg.BootstrapServers, cfg.RequestTimeout = c.Addrs()[:1], deadline
+	r := newRig(t, cfg)
+
+	c.links[1].SetBoth(faultproxy.Faults{Stall: true})
+	const beforeTheFirstTimeout = 9 * time.Second
+	ctx, cancel := context.WithTimeout(t.Context(), beforeTheFirstTimeout)
+	defer cancel()
+	if err := r.Ping(ctx); err != nil || ctx.Err() != nil {
+		t.Errorf("with one silent broker: %v, context: %v", err, ctx.Err())
+	}
+
+	c.links[1].SetBoth(faultproxy.Faults{})
+	c.links[1].Refuse(true)
+	if err := r.Ping(t.Context()); err != nil {
+		t.Errorf("with one broker down: %v", err)
+	}
+
+	c.links[2].Refuse(true)
+	if err := r.Ping(t.Context()); err == nil || !containsAll(err.Error(), "advertised.listeners", c.Addrs()[1], c.Addrs()[2]) {
+		t.Errorf("with no listed broker: %v", err)
+	}
+}
+
+// A controller's port accepts connections too.
+func TestPingNeedsAListOfBrokers(t *testing.T) {
+	t.Parallel()
+	controller := newCluster(t)
+	controller.advertise(nil)
+	cfg := controller.config()
+	if err := newRig(t, cfg).Ping(t.Context()); err == nil || !strings.Contains(err.Error(), "lists no brokers") {
+		t.Errorf("as the only address: %v", err)
+	}
+	cfg.BootstrapServers = append(controller.Addrs(), newCluster(t).Addrs()...)
+	if err := newRig(t, cfg).Ping(t.Context()); err != nil {
+		t.Errorf("before a broker's address: %v", err)
 	}
 }

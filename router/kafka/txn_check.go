@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 )
 
 const atLeastOnceIntro = "\nTo deliver at least once instead, start with an empty value"
@@ -150,30 +152,40 @@ func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*Tran
 	facts := &TransactionFacts{ACLs: access.missingACLs(), Brokers: len(access.brokers)}
 	facts.VersionRisk, facts.RejectedSettings = k.conn.versions.transactionRisk(cfg.CompressionType), strings.Join(access.creation.rejected, " ")
 	k.brokers = access.brokers
-	// These settings need DescribeConfigs on the cluster, which the relay does not.
-	if value, err := k.brokerSetting("transaction.state.log.replication.factor"); err == nil {
-		facts.StateReplicas, _ = strconv.Atoi(value)
-	}
-	if value, err := k.brokerSetting("transaction.max.timeout.ms"); err == nil {
-		if limit, err := strconv.Atoi(value); err == nil && txn.timeout() > time.Duration(limit)*time.Millisecond {
-			facts.Timeout = timeoutTooLong(txn)
-		}
+	facts.StateReplicas, _ = k.optionalSetting("transaction.state.log.replication.factor")
+	if limit, known := k.optionalSetting("transaction.max.timeout.ms"); known && txn.timeout() > time.Duration(limit)*time.Millisecond {
+		facts.Timeout = timeoutTooLong(txn)
 	}
 	switch name := txn.ReceiptsTopic(); {
 	case facts.ACLs != nil:
 	case access.topic.Err == sarama.ErrUnknownTopicOrPartition:
 		facts.Receipts = TopicFacts{Name: name, Missing: true}
-		if access.creation.code != sarama.ErrNotController { // a trial at another broker shows nothing
+		if access.creation.code == sarama.ErrNotController {
+			facts.Receipts.ConfigErr = k.notController()
+		} else {
 			facts.Receipts.Err = access.creation.receiptsError(name)
 		}
 	default:
 		const policy, retention = "cleanup.policy", "retention.ms"
 		facts.Receipts = k.topic(access.topic)
-		if settings, err := k.conn.settings(sarama.TopicResource, name, policy, retention); err == nil {
-			facts.CleanupPolicy, facts.RetentionMs = settings[policy], settings[retention]
-		}
+		settings, err := k.conn.settings(sarama.TopicResource, name, policy, retention)
+		facts.CleanupPolicy, facts.RetentionMs = settings[policy], settings[retention]
+		facts.Receipts.ConfigErr = cmp.Or(facts.Receipts.ConfigErr, err)
 	}
 	return facts, nil
+}
+
+// optionalSetting reads a numeric setting of the brokers. That needs DescribeConfigs on the cluster, which the relay does not.
+func (k *checker) optionalSetting(name string) (value int, known bool) {
+	text, err := k.brokerSetting(name)
+	if err == nil {
+		value, err = strconv.Atoi(text)
+	}
+	if err != nil {
+		skipped.Report(k.ctx, "the brokers' "+name, err)
+		return 0, false
+	}
+	return value, true
 }
 
 // MissingACLs returns a *ConfigError if a broker reports that RunTransactional would lack ACLs,

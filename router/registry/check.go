@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -56,7 +57,10 @@ func (s *side) writable(ctx context.Context, client *sr.Client) error {
 	if !s.AutoRegister {
 		return nil
 	}
-	if mode := client.Mode(ctx)[0]; mode.Err == nil && mode.Mode == sr.ModeReadOnly {
+	switch mode := client.Mode(ctx)[0]; {
+	case mode.Err != nil:
+		skipped.Report(ctx, "whether "+s.String()+" is in READONLY mode", describe(mode.Err))
+	case mode.Mode == sr.ModeReadOnly:
 		return errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or, if it already has the schema of every event, set auto.register.schemas=false")
 	}
 	return nil

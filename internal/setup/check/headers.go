@@ -13,6 +13,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -65,6 +66,7 @@ func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, col
 		}, sql)
 	})
 	if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege {
+		skipped.Report(ctx, fmt.Sprintf("whether column %s of %s holds valid headers", column, rel), err)
 		return headerSample{column: column}, nil
 	}
 	return sample, err
@@ -114,6 +116,8 @@ func (m *columnMapping) mapHeaders(ctx context.Context, conn *pgx.Conn, rel *sch
 
 // headers reports headers that would not reach Kafka as such, for the first table that has any.
 func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.RankedTable) error {
+	ctx, unchecked := skipped.Collect(ctx)
+	defer n.notChecked("headers", unchecked)
 	var unused string // about a column without values so far
 	for _, t := range tables[:min(len(tables), sampledTables)] {
 		rel, err := replication.DescribeTable(ctx, conn, t.OID)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -26,16 +25,20 @@ func (n *notes) brokers(ctx context.Context) {
 		return
 	}
 	n.endpoints("bootstrap.servers", s.Bootstrap, err == nil)
+	working := n.withoutFailed(s.Bootstrap)
 	if err != nil && len(s.Brokers) == 0 {
+		if len(working.BootstrapServers) > 0 { // otherwise each address has its error
+			n.fail("brokers", err)
+		}
 		return
 	}
 	n.endpoints("brokers", explainAdvertised(s.Brokers, n.Kafka.BootstrapServers), false)
 	n.judge("idempotent write", s.Identity, "the principal is authorized for idempotent writes")
 	if n.Transactions.Enabled() {
-		n.transactions(ctx)
+		n.transactions(ctx, working)
 	}
 	n.targets(s)
-	reader := n.newReader(s.Bootstrap)
+	reader := kafka.NewReader(working)
 	defer reader.Close()
 	for i := range s.Topics {
 		t := &s.Topics[i]
@@ -56,8 +59,8 @@ func (n *notes) brokers(ctx context.Context) {
 	}
 }
 
-// newReader leaves out the addresses that have failed, because waiting for them again could use up the Timeout.
-func (n *notes) newReader(bootstrap []kafka.Endpoint) *kafkaread.Reader {
+// withoutFailed leaves out the addresses that have failed, because waiting for them again could use up the Timeout.
+func (n *notes) withoutFailed(bootstrap []kafka.Endpoint) kafka.Config {
 	config := n.Kafka
 	config.BootstrapServers = nil
 	for _, endpoint := range bootstrap {
@@ -65,7 +68,7 @@ func (n *notes) newReader(bootstrap []kafka.Endpoint) *kafkaread.Reader {
 			config.BootstrapServers = append(config.BootstrapServers, endpoint.Addr)
 		}
 	}
-	return kafka.NewReader(config)
+	return config
 }
 
 // explainAdvertised says where a failing address comes from, unless the user has configured it.
@@ -157,17 +160,18 @@ func (n *notes) targets(s *kafka.Facts) {
 	case fitsAll:
 		which = "they depend on the rows; existing topics that the sampled rows go to"
 	}
+	unread := ""
+	if err := n.rowTopics.err; err != nil {
+		unread = fmt.Sprintf("; some rows could not be sampled for their topics (%s)", replication.Reason(err))
+	}
 	if count == 0 && !fitsAll && !n.Kafka.TopicCreation.Enable {
-		n.warn("topics", "-topic.creation.enable, or "+n.createCommand(n.Targets.Before+"…"), "no topic is named %s, and missing ones are %s: the first rows may have to wait", pattern, creation)
+		n.warn("topics", "-topic.creation.enable, or "+n.createCommand(n.Targets.Before+"…"),
+			"no topic is named %s, and missing ones are %s: the first rows may have to wait%s", pattern, creation, unread)
 		return
 	}
 	looked := ""
 	if count > mostTopics {
 		looked = fmt.Sprintf(", of which %d were checked", mostTopics)
-	}
-	unread := ""
-	if err := n.rowTopics.err; err != nil {
-		unread = fmt.Sprintf("; some rows could not be sampled for their topics (%s)", replication.Reason(err))
 	}
 	n.ok("topics", "%s: %d%s; missing ones are %s%s", which, count, looked, creation, unread)
 }
@@ -182,6 +186,9 @@ func (n *notes) topic(t *kafka.TopicFacts) {
 		return
 	case t.Err != nil:
 		n.fail(check, t.Err, n.creationRepair(t))
+		return
+	case t.Missing && t.ConfigErr != nil:
+		n.ok(check, "does not exist, and its creation was not checked: %v", t.ConfigErr)
 		return
 	case t.Missing:
 		n.ok(check, "does not exist and can be created")

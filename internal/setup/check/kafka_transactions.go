@@ -5,19 +5,22 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // transactions checks the requirements of -transactional.id without fencing a running relay.
-func (n *notes) transactions(ctx context.Context) {
+func (n *notes) transactions(ctx context.Context, config kafka.Config) {
 	const check = "transactions"
-	facts, err := kafka.CheckTransactions(ctx, n.Kafka, n.Transactions)
+	ctx, unchecked := skipped.Collect(ctx)
+	facts, err := kafka.CheckTransactions(ctx, config, n.Transactions)
 	if err != nil {
 		n.fail(check, err)
 		return
 	}
 	n.judge(check, facts.ACLs, "the principal may use transactional id %s and its receipts topic", n.Transactions.ID)
+	n.notChecked(check, unchecked)
 	if facts.VersionRisk != "" {
 		n.warn(check, "", "%s", facts.VersionRisk)
 	}

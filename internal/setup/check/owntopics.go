@@ -67,7 +67,7 @@ func (n *notes) ownership(topic string) ownership {
 
 // noteIfUnused finds out whether a topic that is only possibly the relay's has ever had a record. If that fails, it stays so.
 func (n *notes) noteIfUnused(ctx context.Context, reader *kafkaread.Reader, t *kafka.TopicFacts) {
-	if n.ownership(t.Name) != possible || !n.patternNamesOutbox() || t.Err != nil || t.Leaderless > 0 {
+	if n.ownership(t.Name) != possible || !n.patternNamesOutbox() || t.Missing || t.Err != nil || t.Leaderless > 0 {
 		return
 	}
 	ends, err := kafkaread.TopicReader{Reader: reader}.Ends(ctx, t.Name)
