@@ -14,6 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/snapshotsql"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -100,8 +101,7 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 		return err
 	}
 	s.report.SnapshotBegins(o.String())
-	position, selection := replication.Quote(s.cfg.Position), s.cfg.Selection.ByPosition(s.cfg.Position)
-	sql := "SELECT " + replication.ColumnsSQL(o.rel) + " FROM " + o.SQL() + selection.SQL(fmt.Sprintf("%s <= %d", position, o.read.Done))
+	sql := snapshotsql.OlderRows(o.rel, o.SQL(), s.cfg.Selection, s.cfg.Position, o.read.Done)
 	rows := 0
 	s.sending = o
 	var turn sync.Mutex // guards the Source

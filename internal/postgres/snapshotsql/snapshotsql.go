@@ -1,0 +1,25 @@
+// Package snapshotsql builds the queries of a snapshot, so that -check tests the same text that the relay runs.
+// In each function, from is the table as a FROM clause names it.
+package snapshotsql
+
+import (
+	"fmt"
+
+	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Rows selects the chosen rows. more is one more condition, or "".
+func Rows(rel *schema.Relation, from string, chosen replication.Selection, more string) string {
+	return "SELECT " + replication.ColumnsSQL(rel) + " FROM " + from + chosen.SQL(more)
+}
+
+// Estimate is Rows without columns. Before a stream's snapshot, its plan gives the number of rows.
+func Estimate(from string, chosen replication.Selection, more string) string {
+	return "SELECT FROM " + from + chosen.SQL(more)
+}
+
+// OlderRows selects the chosen rows up to the position at which polling begins.
+func OlderRows(rel *schema.Relation, from string, chosen replication.Selection, position string, done int64) string {
+	return Rows(rel, from, chosen.ByPosition(position), fmt.Sprintf("%s <= %d", replication.Quote(position), done))
+}
