@@ -25,7 +25,7 @@ func (a *audit) report(ctx context.Context) (*Report, error) {
 		t := a.topics[name]
 		t.Exists = len(t.partitions) > 0
 		t.Matching = t.Rows - t.Missing - t.Different - t.Stale - t.DeadLettered - t.Undecidable
-		t.OrderKnown = t.order == DeclaredOrder
+		t.OrderKnown, t.orderIncomplete = t.order == DeclaredOrder && !t.keysUnjudged, t.keysUnjudged
 		t.OnlyInKafka = max(0, t.records-t.hits)
 		t.Read, t.ReadAll = t.rangesRead()
 		t.headerNotes = t.contextNotes()

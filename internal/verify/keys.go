@@ -16,9 +16,12 @@ type keyHistory struct {
 	unexplained bool // an event has no matching record, and is not just a dead letter
 
 	// Of the events that have a record.
-	found  bool
+	found  int
 	newest event
+	tied   bool  // another event has the rank of newest
 	last   event // the one whose record comes last
+
+	endFound bool // the event with the highest rank has a record
 
 	// Of the events whose original record Kafka retains.
 	retained    bool
@@ -33,10 +36,11 @@ func (h *keyHistory) add(e *event) {
 	h.events++
 	h.absent = h.absent || !e.match.delivered()
 	h.unexplained = h.unexplained || (e.match != identical && (e.match.delivered() || !e.deadLettered))
-	if !e.found() {
+	if h.endFound = e.found(); !h.endFound {
 		return
 	}
-	h.found, h.newest = true, *e
+	h.tied = h.found > 0 && e.rank == h.newest.rank
+	h.found, h.newest = h.found+1, *e
 	if e.lastRecord > h.last.lastRecord {
 		h.last = *e
 	}
@@ -49,11 +53,23 @@ func (h *keyHistory) add(e *event) {
 
 // disordered reports that a record of a lower rank follows those of the key's newest event.
 func (h *keyHistory) disordered() bool {
-	return h.found && h.topic.order != NoOrder && h.last.rank < h.newest.rank
+	return h.found > 0 && h.topic.order != NoOrder && h.last.rank < h.newest.rank
 }
 
 // suspect reports that the key is stale, unless a record without a selected row follows.
 func (h *keyHistory) suspect() bool { return h.disordered() && h.topic.precedes(&h.last, &h.newest) }
+
+// unjudged reports that the declared order does not show whether the key ends on its newest event.
+// If that event has no record, it is reported for that reason.
+func (h *keyHistory) unjudged() bool {
+	if h.topic.order != DeclaredOrder || !h.endFound {
+		return false
+	}
+	if h.disordered() {
+		return !h.suspect()
+	}
+	return h.tied
+}
 
 // eachKey visits the history of each key, in the order byKey.
 func (a *audit) eachKey(ctx context.Context, visit func(*keyHistory) error) error {
@@ -85,12 +101,13 @@ type findings struct {
 	suspect     bool
 }
 
-// survey also notes the topics in which the records contradict the ranks.
+// survey also notes the topics in which the records contradict the ranks, or in which the ranks do not suffice.
 func (a *audit) survey(ctx context.Context) (f findings, err error) {
 	err = a.eachKey(ctx, func(h *keyHistory) error {
 		f.absent, f.unexplained = f.absent || h.absent, f.unexplained || h.unexplained
 		f.disordered, f.suspect = f.disordered || h.disordered(), f.suspect || h.suspect()
 		h.topic.keysInverted = h.topic.keysInverted || h.inverted
+		h.topic.keysUnjudged = h.topic.keysUnjudged || h.unjudged()
 		return nil
 	})
 	return f, err

@@ -63,7 +63,7 @@ type Example struct {
 type TopicReport struct {
 	Topic  string `json:"topic"` // empty for rows that cannot be routed
 	Exists bool   `json:"exists"`
-	// OrderKnown says that the rows have a declared order. Without one, a stale key may go unnoticed.
+	// OrderKnown says that the rows have a declared order that decides every key. Without one, a stale key may go unnoticed.
 	OrderKnown bool `json:"order_known"`
 	Counts
 	UndecidableReasons map[Reason]int `json:"undecidable_reasons,omitempty"`
@@ -74,6 +74,7 @@ type TopicReport struct {
 
 	differentHeaders int // the different events that only lack a header or have a further one
 	headerNotes      []string
+	orderIncomplete  bool // the rows have a declared order, which leaves some key undecided
 }
 
 // OffsetRange is the part of a partition that was read. It includes both offsets.

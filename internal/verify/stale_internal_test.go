@@ -12,3 +12,32 @@ func TestEventPrecedesAnotherAcrossMoreThan2To31Transactions(t *testing.T) {
 		t.Error("the key does not count as ending on an old event")
 	}
 }
+
+func TestKeyIsUnjudgedUnlessItsOrderDecides(t *testing.T) {
+	t.Parallel()
+	sent := func(rank int64, txn uint32, offset uint64) event {
+		e := event{rank: rank, txn: txn}
+		e.arrival, e.lastRecord, e.match = offset, offset, identical
+		return e
+	}
+	for name, test := range map[string]struct {
+		byRank   []event
+		unjudged bool
+	}{
+		"one row without a position":       {byRank: []event{sent(0, 1, 1)}},
+		"two rows without a position":      {byRank: []event{sent(0, 1, 1), sent(0, 2, 2)}, unjudged: true},
+		"a numbered row follows them":      {byRank: []event{sent(0, 1, 1), sent(0, 2, 2), sent(1, 3, 3)}},
+		"one of them follows that row":     {byRank: []event{sent(0, 1, 2), sent(1, 2, 1)}, unjudged: true},
+		"stale":                            {byRank: []event{sent(1, 1, 2), sent(2, 2, 1)}},
+		"the older row was updated":        {byRank: []event{sent(1, 3, 2), sent(2, 2, 1)}, unjudged: true},
+		"the newest row has no record yet": {byRank: []event{sent(0, 1, 1), sent(0, 2, 2), {rank: 1}}},
+	} {
+		key := keyHistory{topic: &topic{order: DeclaredOrder, table: &Table{}}}
+		for _, e := range test.byRank {
+			key.add(&e)
+		}
+		if key.unjudged() != test.unjudged {
+			t.Errorf("%s: want unjudged to be %t", name, test.unjudged)
+		}
+	}
+}

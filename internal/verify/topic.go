@@ -44,6 +44,7 @@ type observed struct {
 	shifted       bool  // retention may have overtaken the read
 	blocked       bool  // an open transaction cut the read short
 	keysInverted  bool  // events of one key arrived against their rank
+	keysUnjudged  bool  // the ranks do not show whether some key ends on its newest event
 	maxOvertake   int64 // the largest rank distance by which an event arrived early
 	clockLead     int64 // the most seconds by which a row's time is after its record's timestamp
 	clockMeasured bool  // at least one row has contributed to clockLead
