@@ -95,6 +95,11 @@ func (p Peers) stopped() []peer {
 // Explain adds the remedy for a rename to a problem of a relay that HasOthers. secondRelay says, in the imperative, what to
 // do if there was no rename, and introduces any commands. It never prints a statement that would take the progress of a running relay.
 func (p Peers) Explain(problem, secondRelay string, commands ...string) error {
+	return p.ExplainWith(problem, func(lead string) repair.Step { return repair.Do(lead+secondRelay, commands...) })
+}
+
+// ExplainWith is Explain for a caller that builds the second relay's step, whose text must begin with lead.
+func (p Peers) ExplainWith(problem string, secondRelay func(lead string) repair.Step) error {
 	stopped := p.stopped()
 	if len(stopped) != 1 {
 		var names []string
@@ -105,7 +110,7 @@ func (p Peers) Explain(problem, secondRelay string, commands ...string) error {
 			Cause: fmt.Errorf("%s, and the same outbox is relayed by %s", problem, strings.Join(names, " and ")),
 			Alternatives: []repair.Step{
 				repair.Do("If you renamed a relay, or copied its database, follow the link, or its waiting events are skipped"),
-				repair.Do("For a second relay, "+secondRelay, commands...),
+				secondRelay("For a second relay, "),
 			},
 			Link: dbstate.RenameRecipe,
 		}
@@ -114,7 +119,7 @@ func (p Peers) Explain(problem, secondRelay string, commands ...string) error {
 		Cause:        fmt.Errorf("%s, but the stopped relay %s was set up for the same outbox", problem, stopped[0].Name),
 		Details:      []string{"Only if you renamed that relay, or copied its database, follow these steps. Without them, the waiting events are skipped"},
 		Steps:        p.renameSteps(stopped[0]),
-		Alternatives: []repair.Step{repair.Do("A second relay of the same database must not follow these steps. Instead, "+secondRelay, commands...)},
+		Alternatives: []repair.Step{secondRelay("A second relay of the same database must not follow these steps. Instead, ")},
 		Link:         dbstate.RenameRecipe,
 	}
 	return procedure.Problem()

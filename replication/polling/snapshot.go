@@ -102,7 +102,7 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 	}
 	s.report.SnapshotBegins(o.String())
 	sql := snapshotsql.OlderRows(o.rel, o.SQL(), s.cfg.Selection, s.cfg.Position, o.read.Done)
-	rows := 0
+	rows, order := 0, progress.WatchOrder(o.rel, s.cfg.Selection, s.cfg.Position)
 	s.sending = o
 	var turn sync.Mutex // guards the Source
 	reading, end := s.keepMeanwhile(ctx, stop, &turn)
@@ -117,6 +117,9 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 		}
 		if stop.Err() != nil {
 			return errStopped
+		}
+		if order.IsFirstUnordered(values) {
+			order.Warn(&o.log)
 		}
 		o.sentOlder = true
 		step := s.journal.add(entry{of: o, kind: noChange})

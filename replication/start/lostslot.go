@@ -76,15 +76,10 @@ func (j *judge) startSnapshot() repair.Step {
 		options = options.With("slot.recover", "false")
 	}
 	options = options.With("snapshot.mode", "when_needed")
-	effect := "A snapshot resends the rows of the whole table"
-	switch created := j.creationColumn(); {
-	case j.cfg.Selection.OrderBy != "" || j.numbered:
-	case created != "":
+	if created := j.creationColumn(); created != "" && j.cfg.Selection.OrderBy == "" && !j.numbered {
 		options = options.With("snapshot.order.by", created)
-	default:
-		effect += ", out of order unless you add " + repair.Option("snapshot.order.by")
 	}
-	return repair.StartOnce(effect+". To take one and stream again", options)
+	return repair.StartOnce("A snapshot resends the rows of the whole table. To take one and stream again", options)
 }
 
 // emitAgain returns the steps for a relay without a table.

@@ -37,8 +37,7 @@ func (j *judge) missingSlot() error {
 	case j.peers.HasOthers() && !j.peers.IsSetUp():
 		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, progress.OwnPublicationAdvice()))
 	case j.peers.MayBeRenamed():
-		instruction, command := j.firstStartAdvice()
-		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, instruction, command))
+		return replication.Human.Problem(reason, "%w", j.peers.ExplainWith(missing, j.firstStartAdvice))
 	}
 	procedure := j.sendAgain(
 		replication.Human.Problem(reason, "%s. If it was dropped, or lost in a failover or restore, events may be missing in Kafka", missing),
@@ -47,20 +46,20 @@ func (j *judge) missingSlot() error {
 		procedure.Details = append(procedure.Details, "If this is the first start, the same steps apply")
 		return procedure.Problem()
 	}
-	instruction, command := j.firstStartAdvice()
 	procedure.Details = append(procedure.Details, `If this is the first start, skip to "First start"`)
-	procedure.Alternatives = []repair.Step{repair.Do("First start: instead of these steps, "+instruction, command)}
+	procedure.Alternatives = []repair.Step{j.firstStartAdvice("First start: instead of these steps, ")}
 	return procedure.Problem()
 }
 
 // firstStartAdvice says how a relay that has never run gets its slot, and what becomes of the earlier events.
-func (j *judge) firstStartAdvice() (instruction, command string) {
+func (j *judge) firstStartAdvice(lead string) repair.Step {
 	if sql := j.peers.FirstStartSQL(); sql != "" && !j.cfg.Messages.Enabled() {
-		return "begin with the events since the setup by running this before the next start", sql + ";"
+		return repair.Do(lead+"begin with the events since the setup by running this before the next start", sql+";")
 	}
-	effect := "skips the events written so far"
+	create := repair.With("slot.create", "true").String()
 	if j.cfg.Snapshot.wanted() && !j.cfg.Tables.None {
-		effect = "also sends the table's existing rows, because of " + repair.Setting("snapshot.mode", string(j.cfg.Snapshot))
+		return repair.Do(lead+"add this option once, which also sends the table's existing rows, because of "+
+			repair.Setting("snapshot.mode", string(j.cfg.Snapshot)), create).WithUnsortedSnapshot()
 	}
-	return "add this option once, which " + effect, repair.With("slot.create", "true").String()
+	return repair.Do(lead+"add this option once, which skips the events written so far", create)
 }

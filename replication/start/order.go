@@ -11,17 +11,17 @@ import (
 )
 
 // selection returns the rows to read from a table. Without an explicit order, they are sorted
-// by the position column if a sequence numbers it.
-func (s *Snapshot) selection(ctx context.Context, t *Table) (replication.Selection, error) {
+// by the position column if a sequence numbers it. That column is then returned too.
+func (s *Snapshot) selection(ctx context.Context, t *Table) (_ replication.Selection, position string, _ error) {
 	chosen := s.chosen
 	if chosen.OrderBy != "" {
-		return chosen, nil
+		return chosen, "", nil
 	}
 	numbered, err := allNumbered(ctx, s.conn, chosen.Position, []Table{*t})
 	if numbered {
-		chosen = chosen.ByPosition(chosen.Position)
+		return chosen.ByPosition(chosen.Position), chosen.Position, err
 	}
-	return chosen, err
+	return chosen, "", err
 }
 
 func (f *Facts) readOrder(ctx context.Context, conn *pgx.Conn, cfg *Config) (err error) {

@@ -189,7 +189,8 @@ func (j *judge) unpublishedShards(statements []string) error {
 			repair.Do(repair.StopWriters + repair.AndStopPruner),
 			repair.Run("To create the publications", statements...),
 			repair.Do(slotguard.DropWarning + ". To accept that, stop those shards' relays and drop their slots, which cannot be read across the gap"),
-			repair.Do("To resend the rows that are still in the table, start those relays once with", repair.With("snapshot.mode", "when_needed").String()),
+			repair.Do("To resend the rows that are still in the table, start those relays once with", repair.With("snapshot.mode", "when_needed").String()).
+				WithUnsortedSnapshot(),
 			repair.Do("Wait until each of them " + repair.StreamingSignal),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAgain),
 			repair.Do("Remove the added option, and restart the pruner"),

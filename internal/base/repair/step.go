@@ -9,6 +9,8 @@ type Step struct {
 
 	sql   []string // for Problem.SQL
 	start string   // for Problem.Start
+
+	unsortedSnapshot bool // for AdviseOrder
 }
 
 // Do returns a step. Its text introduces the commands, if there are any, which are printed as they are.
@@ -25,7 +27,10 @@ func Run(lead string, statements ...string) Step {
 
 // StartOnce returns a step that starts the relay with additional options. The lead is a clause such as "To create the slot".
 func StartOnce(lead string, options Options) Step {
-	return Step{text: lead + ", start once with", commands: []string{options.String()}, start: options.String()}
+	return Step{
+		text: lead + ", start once with", commands: []string{options.String()},
+		start: options.String(), unsortedSnapshot: options.takeUnsortedSnapshot(),
+	}
 }
 
 // String puts each command on a line of its own, after a tab.

@@ -62,7 +62,7 @@ func (s *Snapshot) Run(ctx, stop context.Context, c Consumer) error {
 	reading, endReading := context.WithCancelCause(ctx)
 	defer endReading(nil)
 	defer context.AfterFunc(stop, func() { endReading(errSnapshotStopped) })()
-	err := s.snapshot.Run(reading, snapshotHandler{Handler: c.Handler, onRow: s.countRow})
+	err := s.snapshot.Run(reading, snapshotHandler{Handler: c.Handler, snapshot: s})
 	s.complete = err == nil
 	if errors.Is(err, errSnapshotStopped) {
 		return nil
@@ -76,7 +76,14 @@ func (s *Snapshot) Complete() bool { return s.complete }
 // snapshotHandler counts rows, and marks them as having no commit time.
 type snapshotHandler struct {
 	replication.Handler
-	onRow func()
+	snapshot *Snapshot
+}
+
+// SnapshotIsUnordered implements progress.OrderReporter. The command that replays rows has said how they are sorted.
+func (h snapshotHandler) SnapshotIsUnordered(table *schema.Relation, watch *progress.OrderWatch) {
+	if h.snapshot.session != nil {
+		watch.Warn(new(h.snapshot.report.log.With().Stringer("table", table).Logger()))
+	}
 }
 
 func (h snapshotHandler) Begin(b replication.Begin) error {
@@ -87,7 +94,7 @@ func (h snapshotHandler) Begin(b replication.Begin) error {
 func (h snapshotHandler) Insert(rel *schema.Relation, values []schema.Datum) error {
 	err := h.Handler.Insert(rel, values)
 	if err == nil {
-		h.onRow()
+		h.snapshot.countRow()
 	}
 	return err
 }

@@ -1,20 +1,22 @@
 package check
 
 import (
+	"context"
 	"errors"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // problems turns the verdict's problems into findings, in their order.
-func (n *notes) problems() {
+func (n *notes) problems(ctx context.Context) {
 	var reported []Finding
 	for _, p := range n.verdict.Problems {
 		var findings []Finding
-		for _, f := range n.failures(string(p.Subject), p.Err, n.fallbackRepair(p)) {
+		for _, f := range n.failures(string(p.Subject), progress.AdviseOrder(ctx, n.Polling, p.Err), n.fallbackRepair(p)) {
 			if !slices.ContainsFunc(reported, func(earlier Finding) bool { return repeats(f, earlier) }) {
 				findings = append(findings, f)
 			}

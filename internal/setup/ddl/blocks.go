@@ -148,6 +148,7 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 		"$grantee", replication.Literal(s.Role),
 		"$name", replication.Literal(s.Name),
 		"$hazard", replication.Literal(repair.ColumnHazard),
+		"$order_advice", replication.Literal(repair.OrderAdvice(s.Position)),
 		"$granted", replication.Literal(GrantCode),
 		"$unsent", replication.Literal(UnsentRowsCode),
 		"$publications", publications,

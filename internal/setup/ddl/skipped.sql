@@ -4,7 +4,9 @@ DECLARE
     setup record;
     published_for int; -- age in transactions of the oldest publication of the table
     older bigint;
+    unordered bigint; -- those without a position
     advice text;
+    order_advice text := $order_advice;
 BEGIN
     SELECT done, mode = 'replication' AND EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = $name
         AND NOT $invalidated) AS streams
@@ -18,6 +20,7 @@ BEGIN
     IF published_for IS NOT NULL THEN
         advice := format('A snapshot may have delivered them already. To find any that Kafka lacks, run the relay with -verify ''%I <= %s''',
             $attribute, setup.done);
+        order_advice := NULL;
     END IF;
     IF setup.done IS NULL THEN
         NULL;
@@ -26,12 +29,14 @@ BEGIN
             AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'AccessExclusiveLock'))
         AND (SELECT sum(pg_relation_size(member)) FROM $members m) > pg_size_bytes('8 MB')
     THEN
-        RAISE WARNING 'the existing rows of % will not be sent, unless a slot holds them', outbox_name USING ERRCODE = $unsent, HINT = advice;
+        RAISE WARNING 'the existing rows of % will not be sent, unless a slot holds them', outbox_name USING ERRCODE = $unsent,
+            HINT = concat_ws('. ', advice, CASE WHEN setup.done = 0 THEN order_advice END);
     ELSE
-        EXECUTE format('SELECT count(*) FROM %s t WHERE t.%I <= $1 AND ($2 IS NULL OR age(t.xmin) > $2)', target, $attribute)
-            INTO older USING setup.done, published_for;
+        EXECUTE format('SELECT count(*), count(*) FILTER (WHERE t.%2$I = 0) FROM %1$s t WHERE t.%2$I <= $1 AND ($2 IS NULL OR age(t.xmin) > $2)',
+            target, $attribute) INTO older, unordered USING setup.done, published_for;
     END IF;
     IF older > 0 THEN
-        RAISE WARNING '% existing rows of % will not be sent', older, outbox_name USING ERRCODE = $unsent, HINT = advice;
+        RAISE WARNING '% existing rows of % will not be sent', older, outbox_name USING ERRCODE = $unsent,
+            HINT = concat_ws('. ', advice, CASE WHEN unordered > 0 THEN order_advice END);
     END IF;
 END;

@@ -22,7 +22,8 @@ const (
 `
 	existingOutboxHeader = `-- Prepares an existing outbox for outbox-relay and outbox-pruner. Run this once, in one transaction.
 -- The roles must exist. Rows that no replication slot holds by then are sent only with -snapshot.mode initial.
-SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+`
+	existingOutboxSettings = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 
 `
@@ -80,6 +81,10 @@ func migration(c *Config, f *Facts) (string, error) {
 	header := newOutboxHeader
 	if len(f.outboxes) > 0 {
 		header = existingOutboxHeader
+		if lackPosition(f.outboxes) {
+			header += "-- " + repair.OrderAdvice("") + ".\n"
+		}
+		header += existingOutboxSettings
 	}
 	header += repair.SubscriberComment + c.commentOnUnfit(f.outboxes)
 	if plan.publicationHazard != "" {
