@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 )
 
 // pingHeadStart is how long Ping tries only the first address, so that a healthy cluster sees few connections.
@@ -16,22 +18,14 @@ const pingHeadStart = 500 * time.Millisecond
 // A bootstrap server is not enough, because events go only to the listed addresses. It may be called from any goroutine.
 func (p *Producer) Ping(ctx context.Context) error {
 	// The bootstrap servers come first, so that a standby follows a cluster that has moved.
-	reached, err := tryAny(ctx, p.role.Brokers.After(p.cfg.BootstrapServers), p.learnFrom)
-	if err != nil {
+	if err := tryAny(ctx, p.role.Brokers.After(p.cfg.BootstrapServers), p.reachListedBy); err != nil {
 		return fmt.Errorf("connect to Kafka: %w", err)
-	}
-	listed := p.role.Brokers.After(nil)
-	if slices.Contains(listed, reached) {
-		return nil
-	}
-	if _, err := tryAny(ctx, listed, p.logIn); err != nil {
-		return fmt.Errorf("connect to Kafka: %s responds, but none of the addresses in the brokers' advertised.listeners does: %w", reached, err)
 	}
 	return nil
 }
 
-// tryAny returns an address for which try has succeeded, or the errors of all.
-func tryAny(ctx context.Context, addrs []string, try func(ctx context.Context, addr string) error) (string, error) {
+// tryAny returns nil once try has succeeded for an address, or the errors of all.
+func tryAny(ctx context.Context, addrs []string, try func(ctx context.Context, addr string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	headStart, endHeadStart := context.WithTimeout(ctx, pingHeadStart)
@@ -39,11 +33,11 @@ func tryAny(ctx context.Context, addrs []string, try func(ctx context.Context, a
 	failed := make(unreachable, len(addrs))
 	// Where packets are dropped, each attempt takes its whole timeout. One after another, those would add up.
 	var attempts sync.WaitGroup
-	var reached atomic.Pointer[string]
+	var reached atomic.Bool
 	for i, addr := range addrs {
 		attempts.Go(func() {
 			if failed[i] = try(ctx, addr); failed[i] == nil {
-				reached.Store(&addr)
+				reached.Store(true)
 				cancel()
 			}
 			endHeadStart()
@@ -53,17 +47,27 @@ func tryAny(ctx context.Context, addrs []string, try func(ctx context.Context, a
 		}
 	}
 	attempts.Wait()
-	if addr := reached.Load(); addr != nil {
-		return *addr, nil
+	if reached.Load() {
+		return nil
 	}
-	return "", slices.DeleteFunc(failed, func(err error) bool { return err == nil })
+	return slices.DeleteFunc(failed, func(err error) bool { return err == nil })
 }
 
-// learnFrom stores the brokers that addr lists. A standby has no session, so this is how it learns them for a takeover.
-func (p *Producer) learnFrom(ctx context.Context, addr string) error {
+// reachListedBy logs in to one of the brokers that addr lists. Each listener of a cluster has a list of its own.
+func (p *Producer) reachListedBy(ctx context.Context, addr string) error {
 	k := checker{ctx: ctx, cfg: &p.cfg}
 	defer k.close()
-	return k.bootstrap(addr, p.role.Brokers)
+	var list brokerlist.List
+	if err := k.bootstrap(addr, &list); err != nil {
+		return err
+	}
+	if listed := list.After(nil); !slices.Contains(listed, addr) {
+		if err := tryAny(ctx, listed, p.logIn); err != nil {
+			return fmt.Errorf("%s responds, but none of the addresses in the brokers' advertised.listeners does: %w", addr, err)
+		}
+	}
+	p.role.Brokers.Copy(&list) // a standby has no session, so this is how it learns the brokers for a takeover
+	return nil
 }
 
 func (p *Producer) logIn(ctx context.Context, addr string) error {

@@ -113,6 +113,19 @@ func TestPingNeedsOneListedBroker(t *testing.T) {
 	}
 }
 
+// Each listener of a cluster lists its own addresses, and a relay may reach only those of one.
+func TestPingTriesTheListOfEachBootstrapServer(t *testing.T) {
+	t.Parallel()
+	misleading := newCluster(t, kfake.NumBrokers(2))
+	misleading.advertise(misleading.Addrs()[1:])
+	misleading.links[1].Refuse(true)
+	cfg := misleading.config()
+	cfg.BootstrapServers = append(misleading.Addrs()[:1:1], newCluster(t).Addrs()...)
+	if err := newRig(t, cfg).Ping(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 // A controller's port accepts connections too.
 func TestPingNeedsAListOfBrokers(t *testing.T) {
 	t.Parallel()

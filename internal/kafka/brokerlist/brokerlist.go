@@ -28,6 +28,14 @@ func (l *List) Learn(brokers []*sarama.Broker) {
 	}
 }
 
+// Copy replaces the addresses with those of another list.
+func (l *List) Copy(other *List) {
+	addrs := other.After(nil)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.addrs = addrs
+}
+
 // After returns the bootstrap servers and then the learned brokers, each once.
 func (l *List) After(bootstrap []string) (addrs []string) {
 	l.mu.Lock()
