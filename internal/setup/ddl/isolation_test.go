@@ -1,6 +1,7 @@
 package ddl_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,26 @@ func TestScriptSetsUpSeveralTablesAtAStricterIsolation(t *testing.T) {
 		script(t, false, "public.a", "public.b", "public.c")...)...)
 	if tracked := pgtest.Lines(t, db, `SELECT outbox::text FROM outbox_relay`); len(tracked) != 3 {
 		t.Errorf("want three tables, got %v", tracked)
+	}
+}
+
+func TestScriptRunsThroughTheExtendedProtocol(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	admin := db.Connect(t)
+	execute(t, admin, `CREATE TABLE outbox (id int)`, `SET default_transaction_isolation = serializable`)
+	statements := script(t, true, "public.outbox")
+	track := statements[slices.IndexFunc(statements, func(sql string) bool { return strings.Contains(sql, "<<track>>") })]
+	run := func() error { return admin.PgConn().ExecParams(t.Context(), track, nil, nil, nil, nil).Read().Err }
+	execute(t, admin, statements[:slices.Index(statements, track)]...)
+
+	execute(t, admin, `BEGIN`)
+	if err := run(); err == nil {
+		t.Error("the script ran in the caller's serializable transaction")
+	}
+	execute(t, admin, `ROLLBACK`)
+	if err := run(); err != nil {
+		t.Errorf("outside a transaction: %v", err)
 	}
 }
 

@@ -23,7 +23,8 @@ const (
 	existingOutboxHeader = `-- Prepares an existing outbox for outbox-relay and outbox-pruner. Run this once, in one transaction.
 -- The roles must exist. Rows that no replication slot holds by then are sent only with -snapshot.mode initial.
 `
-	existingOutboxSettings = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+	existingOutboxSettings = `-- If the next statement fails, make your tool begin the transaction at read committed. A stricter level would miss concurrent inserts.
+SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SET LOCAL lock_timeout = '` + repair.LockTimeout + `';
 
 `
