@@ -101,7 +101,8 @@ func (r *rig) start(t *testing.T) *running {
 	}
 	config.Replication, config.Router, config.Producer, config.Log = r.replication, route, producer, log
 	config.Limits = queue.Limits{Records: 1024, Bytes: 8 << 20}
-	config.Mode, config.Polling = polling.Streams, &polling.Config{Name: r.replication.Slot, Progress: polling.DefaultProgress, Dial: config.Replication.Dial}
+	config.Mode = polling.Streams
+	config.Polling = &polling.Config{Name: r.replication.Slot, Progress: polling.DefaultProgress, Dial: config.Replication.Dial, Tables: &config.Replication.Tables}
 	config.ReadyMaxAge = time.Minute
 	if config.ShutdownTimeout == 0 {
 		config.ShutdownTimeout = 20 * time.Second
