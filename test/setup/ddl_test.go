@@ -99,7 +99,7 @@ func TestSetupCountsTheRowsThatItSkips(t *testing.T) {
 	r.insert("outbox", 1, 5)
 	command := r.command + " -mode polling"
 	out := r.mustShell(command + " -print-ddl" + toPSQL)
-	resend := regexp.MustCompile(`-resend '.*'`).FindString(out)
+	resend := regexp.MustCompile(`-resend '[^']*'`).FindString(out)
 	if !strings.Contains(out, "5 existing rows") || resend == "" {
 		t.Fatalf("no warning with a count and a condition:\n%s", out)
 	}

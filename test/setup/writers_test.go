@@ -60,7 +60,7 @@ func TestScriptWarnsAboutTheNewColumnAndTheRowsOfADroppedSchema(t *testing.T) {
 	d.exec("DROP SCHEMA public CASCADE; CREATE SCHEMA public; " + debeziumOutbox)
 	d.write("outbox", 1, 10)
 	out := d.mustShell(d.command + " -print-ddl" + toPSQL)
-	resend := regexp.MustCompile(`-resend '.*'`).FindString(out)
+	resend := regexp.MustCompile(`-resend '[^']*'`).FindString(out)
 	if !strings.Contains(out, "RETURNING *") || !strings.Contains(out, "10 existing rows") || resend == "" {
 		t.Fatalf("want warnings about the column and the rows:\n%s", out)
 	}
