@@ -310,7 +310,7 @@ func (k *checker) notController() error {
 func (k *checker) creationError(name string, made creation) error {
 	err := fmt.Errorf("topic %q cannot be created: %s: %s (%w)", name, codeName(made.code), made.text, made.code)
 	switch made.code {
-	case sarama.ErrNoError, sarama.ErrTopicAlreadyExists: // somebody else has made it
+	case sarama.ErrNoError, sarama.ErrTopicAlreadyExists: // another client has created it
 		return nil
 	case sarama.ErrRequestTimedOut, sarama.ErrThrottlingQuotaExceeded:
 		return err
