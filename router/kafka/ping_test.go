@@ -113,6 +113,26 @@ func TestPingNeedsOneListedBroker(t *testing.T) {
 	}
 }
 
+// A broker with max.connections.per.ip may have room for only one more connection from the standby's host.
+func TestPingClosesTheBootstrapConnectionBeforeTheNextLogin(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, kfake.NumBrokers(2))
+	c.advertise(c.Addrs()[1:])
+	cfg := c.config()
+	cfg.BootstrapServers, cfg.RequestTimeout = c.Addrs()[:1], deadline
+	r := newRig(t, cfg)
+
+	bootstrap, listed := c.links[0], c.links[1]
+	listed.SetBoth(faultproxy.Faults{Stall: true})
+	result := make(chan error, 1)
+	go func() { result <- r.Ping(t.Context()) }()
+	eventually(t, "only the listed broker has a connection", func() bool { return isUsed(listed) && !isUsed(bootstrap) })
+	listed.SetBoth(faultproxy.Faults{})
+	if err := <-result; err != nil {
+		t.Errorf("the bootstrap connection stayed open until the next login failed: %v", err)
+	}
+}
+
 // Each listener of a cluster lists its own addresses, and a relay may reach only those of one.
 func TestPingTriesTheListOfEachBootstrapServer(t *testing.T) {
 	t.Parallel()
