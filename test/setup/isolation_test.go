@@ -1,6 +1,8 @@
 package setup_test
 
 import (
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -53,4 +55,56 @@ func TestPrintedSetupSeesAConcurrentInsertInASerializableDatabase(t *testing.T) 
 			}
 		})
 	}
+}
+
+// Flyway and Atlas query in their transaction before they run a migration, which then cannot change the isolation level.
+func TestMigrationNeedsReadCommittedOnlyIfItReadsTheOutbox(t *testing.T) {
+	t.Parallel()
+	const (
+		withoutPosition = `CREATE TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), ` + columns + `)`
+		withPosition    = withoutPosition + `; ALTER TABLE outbox ADD position bigserial`
+		afterAQuery     = toPSQL + " -1 -c SELECT -f -"
+	)
+	for name, test := range map[string]struct {
+		table, options string
+		readsOutbox    bool
+	}{
+		"no position":       {table: withoutPosition},
+		"no slot recovery":  {table: withPosition, options: " -slot.recover=false"},
+		"existing position": {table: withPosition, readsOutbox: true},
+		"slot recovery":     {table: withoutPosition, options: " -slot.recover", readsOutbox: true},
+		"polling":           {table: withoutPosition, options: " -mode polling", readsOutbox: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, test.table)
+			r.exec("ALTER DATABASE " + r.db.Name + " SET default_transaction_isolation = serializable")
+			command := r.command + test.options
+			migrate := command + " -print-ddl=migration" + afterAQuery
+			if test.readsOutbox {
+				if out, err := r.shell(migrate); err == nil || !strings.Contains(out, "SET TRANSACTION ISOLATION LEVEL must be called before any query") {
+					t.Fatalf("want the migration to fail at its SET TRANSACTION, got %v:\n%s", err, out)
+				}
+				migrate = `ADMIN_URL="$ADMIN_URL&` + advisedIsolationParameter(t) + `"; ` + migrate
+			}
+			r.mustShell(migrate)
+			r.start(command)
+			r.insert("outbox", 1, 1)
+			r.awaitEvents(1, 1)
+		})
+	}
+}
+
+// advisedIsolationParameter returns what the manual adds to the URL of such a tool.
+func advisedIsolationParameter(t *testing.T) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/setup.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	advice := regexp.MustCompile("`(options=[^`]*default_transaction_isolation[^`]*)`").FindSubmatch(page)
+	if advice == nil {
+		t.Fatal("docs/setup.md does not say how to set the isolation level of a migration tool")
+	}
+	return string(advice[1])
 }
