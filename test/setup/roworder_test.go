@@ -157,3 +157,32 @@ func TestAdviceForALostSlotNamesTheOrder(t *testing.T) {
 		})
 	}
 }
+
+func TestAdvisedResendKeepsTheOrder(t *testing.T) {
+	t.Parallel()
+	// Only the position sorts these two rows, because n is reversed, as created_at is for overlapping transactions.
+	const newerRows = `INSERT INTO outbox (n, payload) VALUES (5, '4'), (4, '5')`
+	for name, test := range map[string]struct {
+		change string
+		events int
+	}{
+		"no position column": {change: `SELECT`, events: 3},
+		"rows older than their position": {
+			change: `ALTER TABLE outbox ADD position bigserial; UPDATE outbox SET position = 0; UPDATE outbox SET position = 0 WHERE n = 1; ` + newerRows,
+			events: 5,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newBacklog(t, " -slot.recover=false")
+			r.exec(test.change)
+			r.setUpAsAdmin()
+			r.start(r.command).Stop(t)
+
+			resend := r.command + " -resend true "
+			preview := r.mustShell(resend + "|| [ $? = 2 ]") // without a terminal, it stops after the preview
+			r.mustShell(resend + "-resend.confirm " + followOrderAdvice(t, preview))
+			r.awaitEvents(1, test.events)
+		})
+	}
+}
