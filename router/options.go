@@ -49,8 +49,9 @@ type Options struct {
 	ValueConverter  schema.Converter // value.converter
 	HeaderConverter schema.Converter // header.converter
 
-	// Context are headers that every record carries before all others: Debezium's
-	// __debezium.context.* of extended.headers.enabled.
+	// Context are headers that the record of a row carries before all others: Debezium's
+	// __debezium.context.* of extended.headers.enabled. As with Debezium, the record
+	// of a logical message does not carry them.
 	Context []ContextHeader
 
 	// What the connector does to names before the router sees them: none, avro, avro_unicode.
@@ -65,7 +66,7 @@ type Options struct {
 	MaxRecordBytes int
 }
 
-// ContextHeader is a header of the same text on every record.
+// ContextHeader is a header of the same text on the record of every row.
 type ContextHeader struct{ Key, Value string }
 
 // DefaultOptions returns Debezium's defaults, with the converters that most
