@@ -97,8 +97,8 @@ func completeBinaries(t *testing.T, major int) *pgserver.Binaries {
 
 func TestMajorUpgrade(t *testing.T) {
 	t.Parallel()
-	from, to := completeBinaries(t, oldestMajor), completeBinaries(t, newestMajor)
-	r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: from}, FakeKafka: true})
+	from, to := pgtest.UpgradeBinaries(t, oldestMajor, newestMajor)
+	r := setUp(t, deployment.Config{Server: pgserver.Config{Binaries: &from}, FakeKafka: true})
 	r.begin()
 	r.awaitPruned()
 	r.survive("slot_missing", func() {
@@ -107,7 +107,7 @@ func TestMajorUpgrade(t *testing.T) {
 				r.DropSlot()
 			}
 			r.must(r.Server.Stop(r.Context(), pgserver.Fast))
-			r.must(r.Server.Upgrade(r.Context(), *to))
+			r.must(r.Server.Upgrade(r.Context(), to))
 			r.must(r.Server.Start(r.Context()))
 		})
 	})

@@ -29,7 +29,7 @@ func upgradeBinaries(t *testing.T, major int) pgserver.Binaries {
 
 func TestMajorUpgradeSteps(t *testing.T) {
 	forBothWriters(t, func(t *testing.T, config deployment.Config) {
-		from, to := upgradeBinaries(t, 15), upgradeBinaries(t, 18)
+		from, to := pgtest.UpgradeBinaries(t, 15, 18)
 		config.Server.Binaries, config.FakeKafka = &from, true
 		o := newWriterOperator(t, config)
 		o.followUpgradeSteps(func() {

@@ -18,15 +18,12 @@ const newestOnCondaForge = 18
 // binaries lack. It prefers the given major version: an installed one, or conda-forge's build if
 // micromamba is on the PATH. Otherwise it returns the newest installed version.
 func FindComplete(ctx context.Context, major int) (Binaries, error) {
-	complete := slices.DeleteFunc(installed(), func(b Binaries) bool {
-		_, err := os.Stat(filepath.Join(b.Dir, "pg_upgrade"))
-		return err != nil
-	})
+	complete := installedComplete()
 	if i := slices.IndexFunc(complete, func(b Binaries) bool { return b.Major == major }); i >= 0 {
 		return complete[i], nil
 	}
 	if micromamba, err := exec.LookPath("micromamba"); err == nil {
-		return fromCondaForge(ctx, micromamba, min(major, newestOnCondaForge))
+		return fromCondaForge(ctx, micromamba, major)
 	}
 	if len(complete) == 0 {
 		return Binaries{}, fmt.Errorf("no installation has pg_upgrade: %w", ErrNotFound)
@@ -34,11 +31,37 @@ func FindComplete(ctx context.Context, major int) (Binaries, error) {
 	return complete[0], nil
 }
 
+// FindForUpgrade is FindComplete for both sides of pg_upgrade, which it takes from one source. Another source's newer
+// major version can be an older maintenance release, which rejects parts of the old server's dump.
+func FindForUpgrade(ctx context.Context, oldMajor, newMajor int) (from, to Binaries, err error) {
+	isInstalled := func(major int) bool {
+		return slices.ContainsFunc(installedComplete(), func(b Binaries) bool { return b.Major == major })
+	}
+	bothInstalled := isInstalled(oldMajor) && isInstalled(newMajor)
+	find := FindComplete
+	if micromamba, err := exec.LookPath("micromamba"); err == nil && !bothInstalled {
+		find = func(ctx context.Context, major int) (Binaries, error) { return fromCondaForge(ctx, micromamba, major) }
+	}
+	if from, err = find(ctx, oldMajor); err != nil {
+		return Binaries{}, Binaries{}, err
+	}
+	to, err = find(ctx, newMajor)
+	return from, to, err
+}
+
+func installedComplete() []Binaries {
+	return slices.DeleteFunc(installed(), func(b Binaries) bool {
+		_, err := os.Stat(filepath.Join(b.Dir, "pg_upgrade"))
+		return err != nil
+	})
+}
+
 func fromCondaForge(ctx context.Context, micromamba string, major int) (Binaries, error) {
 	root, err := cachedir.Root()
 	if err != nil {
 		return Binaries{}, err
 	}
+	major = min(major, newestOnCondaForge)
 	name := fmt.Sprintf("conda-forge-postgresql-%d", major)
 	dir, err := cachedir.Entry(ctx, name, func(ctx context.Context, dir string) error {
 		// The path of the time zone files is compiled in, so it must be the entry's final one.

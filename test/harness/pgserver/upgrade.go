@@ -9,7 +9,7 @@ import (
 )
 
 // Upgrade moves a stopped server to other binaries with pg_upgrade, and leaves it stopped. It keeps
-// its port. Both installations must come from FindComplete.
+// its port. Both installations must come from FindForUpgrade.
 func (s *Server) Upgrade(ctx context.Context, to Binaries) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

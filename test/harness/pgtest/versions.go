@@ -3,9 +3,12 @@ package pgtest
 import (
 	"context"
 	"testing"
+	"time"
 
+	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/shared"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 // The oldest and the newest supported version of PostgreSQL.
@@ -50,4 +53,16 @@ func SharedSince(t testing.TB, since int) *pgserver.Server {
 		return server
 	}
 	return newest.Get(t)
+}
+
+// UpgradeBinaries returns the installations for both sides of pg_upgrade. See pgserver.FindForUpgrade.
+func UpgradeBinaries(t testing.TB, oldMajor, newMajor int) (from, to pgserver.Binaries) {
+	t.Helper()
+	need.FullSuite(t, "pg_upgrade")
+	from, to, err := pgserver.FindForUpgrade(wait.Context(t, 10*time.Minute), oldMajor, newMajor)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("upgrading from %s to %s", from.Dir, to.Dir)
+	return from, to
 }
