@@ -57,6 +57,11 @@ func resolveAll(t *testing.T, incidents []incident) {
 func (w *world) resolve(i incident, relay *proctest.Relay) {
 	checkpointed := len(w.records)
 	w.write("postgres")
+	// If the publication is repaired before the relay notices the hidden row, the next event overtakes that row and is
+	// sent again (docs/design/exceptions.md). So the operator acts only after the relay has polled the row.
+	if relay != nil && !i.exits && i.remedy == byHand {
+		w.verifyDelivery()
+	}
 	findings := w.databaseProblems()
 	w.requireRemedy("-check", fmt.Sprint(findings), i.remedy)
 	w.requireOneSetupCommand(findings)
