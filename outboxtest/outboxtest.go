@@ -88,7 +88,7 @@ type SQLDB interface {
 // options are the relay's options, as in outboxrelay.Config.Options, and may be nil. Tables are
 // read in the order of their names. Rows are in the order of the position column; without one,
 // committed rows are in storage order, followed by the transaction's own rows as they were inserted.
-// The options shard.* and skip.* leave out no row.
+// The options skip.* leave out no row.
 //
 // Records fails the test if the options are invalid, if they match no table, or if a row cannot be
 // sent and would stop the relay or become a dead letter.

@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 )
 
 // Retryable reports whether reconnecting may help. Authentication and TLS errors count once the relay has streamed.
@@ -17,21 +16,6 @@ func Retryable(err error, streamed bool) bool {
 	class := ClassOf(err)
 	return class == Transient || streamed && class == Refused
 }
-
-// ShardName returns the name of one shard's slot or publication.
-//
-// Deprecated: Use a single slot.
-func ShardName(name string, index, count int) string { return shard.Name(name, index, count) }
-
-// ShardFilter is the row filter of one shard's publication.
-//
-// Deprecated: Use a single slot.
-type ShardFilter = shard.Filter
-
-// ParseShardFilter parses pg_publication_tables.rowfilter. It reports false if that is not a shard's filter.
-//
-// Deprecated: Use a single slot.
-func ParseShardFilter(text string) (ShardFilter, bool) { return shard.ParseFilter(text) }
 
 // NameNow returns a table's current name, or empty strings if it was dropped. Call it from the Stream's goroutine.
 //

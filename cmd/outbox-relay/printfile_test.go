@@ -192,7 +192,6 @@ func TestPrintedFileOfOverruledImports(t *testing.T) {
 	for _, tt := range []struct{ keys, flags, want string }{
 		{keys: `"heartbeat.interval.ms": "1000", "heartbeat.action.query": "DELETE FROM public.outbox",`, want: "\nheartbeat.action.query=\n"},
 		{keys: `"heartbeat.interval.ms": "1000", "topic.heartbeat.prefix": "not a topic",`, want: "\nheartbeat.records.enable=false\n"},
-		{flags: "-shard.count=2 -shard.index=0", want: "\npublication.publish.updates=false\n"},
 	} {
 		connector := writeConfig(t, strings.Replace(connectorJSON, `"transforms":`, tt.keys+`"transforms":`, 1))
 		path, content, _ := printFile(t, append(strings.Fields(tt.flags), "-config", connector, "-bootstrap.servers=kafka:9092")...)

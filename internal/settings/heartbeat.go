@@ -125,3 +125,13 @@ func (s *Settings) NewHeartbeatService(feed *relay.Relay, registerer prometheus.
 	service.Transforms, transformsErr = s.transforms()
 	return &service, errors.Join(registryErr, transformsErr)
 }
+
+// supplied reports whether the option's effective value was derived from a Debezium configuration.
+func (i *imported) supplied(set *options.Set, name string) bool {
+	for _, flag := range i.result.Flags {
+		if flag.Name == name && flag.Source == set.Source(name) {
+			return true
+		}
+	}
+	return false
+}

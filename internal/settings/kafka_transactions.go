@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -17,14 +16,10 @@ func (s *Settings) declareTransactions(g *options.Group) {
 		options.AtLeast(time.Second), options.AtMost(24*time.Hour))
 }
 
-// checkTransactions also gives each shard its own id, or the shards would fence each other.
 func (s *Settings) checkTransactions() error {
 	t := &s.Relay.Transactions
 	if !t.Enabled() {
 		return nil
-	}
-	if part := s.Relay.Replication.Shard; part.Count > 1 && part.Index >= 0 {
-		t.ID = shard.Name(t.ID, part.Index, part.Count)
 	}
 	if topic := t.ReceiptsTopic(); topic == s.Kafka.DeadLetters.Topic || topic == s.Targets().Fixed {
 		return fmt.Errorf("transactional.id: its receipts topic %q is also configured for events or dead letters; choose another id", topic)

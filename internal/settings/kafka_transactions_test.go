@@ -16,7 +16,6 @@ func TestTransactionalIDOption(t *testing.T) {
 		{args: nil},
 		{args: []string{"-transactional.id=shop"}, id: "shop"},
 		{args: []string{"-transactional.id=shop", "-transactional.id="}},
-		{args: []string{"-transactional.id=shop", "-shard.count=2", "-shard.index=1"}, id: "shop_1_of_2"},
 		{args: []string{"-transactional.id=my shop"}, mistake: "valid topic name"},
 		{args: []string{"-transactional.id=" + strings.Repeat("a", 241)}, mistake: "valid topic name"},
 		{args: []string{"-transactional.id=shop", "-route.topic.replacement=shop.receipts"}, mistake: "choose another id"},

@@ -40,8 +40,6 @@ func (s *Settings) resolveRecovery(given bool) error {
 		r.RecoverOffBy = repair.Option("message.prefix.*")
 	case r.Replication.Snapshot == start.WhenNeeded:
 		r.RecoverOffBy = repair.Setting("snapshot.mode", "when_needed")
-	case r.Replication.Shard.Count > 1:
-		r.RecoverOffBy = repair.Option("shard.count")
 	case r.DropSlotOnStop:
 		r.RecoverOffBy = repair.Option("slot.drop.on.stop")
 	}

@@ -128,29 +128,14 @@ func TestUnusableImportedHeartbeatsDoNotPreventStartup(t *testing.T) {
 	}
 }
 
-func TestShardsAcceptDebeziumDefaults(t *testing.T) {
-	t.Parallel()
-	config := mustParseArgs(t, connectorFlag(t, "publication.autocreate.mode=filtered"), "-shard.count=2", "-shard.index=1").Relay.Replication
-	if config.Slot != "debezium_1_of_2" || config.Publication != "dbz_publication_1_of_2" || config.PublishUpdates {
-		t.Errorf("slot %s, publication %s, updates %t", config.Slot, config.Publication, config.PublishUpdates)
-	}
-}
-
 func TestInvalidUsesOfReleasedOptions(t *testing.T) {
 	t.Parallel()
-	shard := func(flag string) []string { return []string{"-shard.count=2", "-shard.index=0", flag} }
 	for want, args := range map[string][]string{
-		"its own index from 0 to 1": {"-shard.count=2"},
-		"requires -shard.count":     {"-shard.index=1"},
-		"do not support shards":     shard("-mode=polling"),
-		"logical messages":          shard("-message.prefix.include.list=x"),
-		"creates no row filters":    shard("-publication.autocreate.mode=all_tables"),
-		"to another shard":          shard("-publication.publish.updates"),
-		"need topic.prefix":         {"-heartbeat.interval.ms=1000"},
-		"writes the outbox table":   {"-heartbeat.interval.ms=1", "-table.include.list=app.events", "-heartbeat.action.query=UPDATE events SET a = 1"},
-		"is not a JSON list":        {`-transforms.after=DropHeaders(headers="a)`},
-		"only contain traces":       {"-otel.signals=logs"},
-		"config.strict rejects":     {connectorFlag(t, "slot.nmae=x"), "-config.strict"},
+		"need topic.prefix":       {"-heartbeat.interval.ms=1000"},
+		"writes the outbox table": {"-heartbeat.interval.ms=1", "-table.include.list=app.events", "-heartbeat.action.query=UPDATE events SET a = 1"},
+		"is not a JSON list":      {`-transforms.after=DropHeaders(headers="a)`},
+		"only contain traces":     {"-otel.signals=logs"},
+		"config.strict rejects":   {connectorFlag(t, "slot.nmae=x"), "-config.strict"},
 	} {
 		if _, err := parseArgs(args...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", args, err, want)

@@ -108,12 +108,10 @@ func Declare(version string) (*options.Set, *Settings) {
 	s.declareOperation(set.Group("Operation"))
 	s.otel.declare(set.Group("OpenTelemetry"))
 	s.imported.declare(set.Group("Debezium import"))
-	s.declareShard(set.Group(options.DeprecatedGroup))
 	set.Share(sharedfile.Relay())
 	set.Aliases(aliases...)
 	set.SetImporter(&s.imported, configHelp)
 
-	set.Rule(func() error { return s.applyShard(set) }, "shard.count", "shard.index")
 	set.Rule(func() error { s.chooseTables(set); return s.Relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")
 	set.Rule(s.checkPolling, "table.include.list", "progress.table", "lease.duration")
 	set.Rule(s.checkRecovery, "table.include.list")

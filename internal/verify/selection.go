@@ -69,7 +69,7 @@ func (s selection) Estimate(ctx context.Context) (total int, err error) {
 				Rows float64 `json:"Plan Rows"`
 			}
 		}
-		if err := s.snapshot.Conn().QueryRow(ctx, "EXPLAIN (FORMAT JSON) SELECT FROM "+t.from+rows.SQL(t.shard)).Scan(&explained); err != nil {
+		if err := s.snapshot.Conn().QueryRow(ctx, "EXPLAIN (FORMAT JSON) SELECT FROM "+t.from+rows.SQL("")).Scan(&explained); err != nil {
 			return replication.Reading(t.rel, err)
 		}
 		for _, e := range explained {

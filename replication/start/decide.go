@@ -56,7 +56,7 @@ type Problem struct {
 }
 
 // Subjects are what a problem can be about, in the order in which a start depends on them.
-var Subjects = []string{"version", "standby", "replication", "wal_level", "shards", "publication", "table", "slot", "snapshot"}
+var Subjects = []string{"version", "standby", "replication", "wal_level", "publication", "table", "slot", "snapshot"}
 
 // Memory is what a process knows from its earlier sessions.
 type Memory struct {
@@ -73,8 +73,9 @@ type Memory struct {
 func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	j := &judge{cfg: cfg, Facts: f, memory: m}
 	j.server()
-	j.checkShardCount()
-	j.checkShards()
+	if err := j.shardSlots.Refusal(); err != nil {
+		j.note("slot", true, replication.Human.Problem(dbstate.ReasonShardSlots, "%w", err))
+	}
 	j.publication()
 	j.tables()
 	j.slot()
@@ -216,7 +217,6 @@ func (j *judge) mayMakeSlot() error {
 	if j.cfg.Snapshot.wanted() {
 		need = 2
 	}
-	need *= max(1, j.cfg.Shard.Count-j.shardSlotCount(j.cfg))
 	need -= j.own() // they are used, or make room
 	if j.Slots.Used+need <= j.Slots.Most {
 		return nil
@@ -263,8 +263,6 @@ func (j *judge) next() (Step, Holder) {
 		return MakeMarker, Holder{}
 	case j.Slot == nil:
 		return CopyMarker, Holder{}
-	case slices.ContainsFunc(j.cfg.otherShards(), j.shardNeedsSetup):
-		return createShardSlots, Holder{}
 	case j.cfg.Snapshot == InitialOnly && !due:
 		return Done, Holder{}
 	case j.Slot.Active && j.Slot.ActivePID != j.Self:
@@ -306,12 +304,9 @@ func (f *Facts) after(cfg *Config, step Step, m *Memory) bool {
 		f.Tables = append([]Table(nil), f.Tables...)
 		for i := range f.Tables {
 			if t := &f.Tables[i]; t.Chosen && t.logged() && cfg.Autocreate != NoTables {
-				t.Published, t.Relation, t.Filter = true, t.Whole, t.shardCondition()
+				t.Published, t.Relation, t.Filter = true, t.Whole, ""
 			}
 		}
-		f.afterShardStep(cfg, commentNoSlot, nil)
-	case createShardSlots:
-		f.afterShardStep(cfg, commentSlot, &slot)
 	case MakeSlot:
 		f.record.Limit = 0
 		slot.Failover = cfg.Failover

@@ -49,7 +49,7 @@ type Facts struct {
 	numbered     bool                 // a snapshot sorts every outbox by its position; Watch does not read it
 	withSchema   []string             // see dbstate.WithSchema; read only if no table is chosen
 	ignored      []Table              // published for a relay that has only messages, and not known to have been relayed by it
-	shards       shardFacts
+	shardSlots   dbstate.ShardSlots   // Watch does not read them
 	except       exceptClause
 	failover     failoverFacts
 	replay       replayFacts
@@ -89,7 +89,7 @@ const readTimeout = 30 * time.Second
 
 // Read asks the server for everything in one transaction.
 func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
-	return readFacts(ctx, conn, cfg, readTimeout, append([]factReader{(*Facts).readOrder}, streamFacts...)...)
+	return readFacts(ctx, conn, cfg, readTimeout, append([]factReader{(*Facts).readOrder, (*Facts).readShardSlots}, streamFacts...)...)
 }
 
 type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
@@ -100,7 +100,7 @@ var streamFacts = []factReader{(*Facts).readFailover, (*Facts).readReplay, (*Fac
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
 func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, timeout time.Duration, more ...factReader) (*Facts, error) {
 	f := &Facts{Version: conn.PgConn().ParameterStatus("server_version")}
-	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables, (*Facts).readShards}
+	catalog := []factReader{(*Facts).readServer, (*Facts).readPublication, (*Facts).readTables}
 	inspection := pgsession.Tx{Isolation: pgx.RepeatableRead, ReadOnly: true, Timeout: timeout,
 		Settings: pgsession.Settings{"row_security": "off", "jit": "off"}}
 	err := inspection.Run(ctx, conn, func(ctx context.Context) error {
@@ -139,6 +139,11 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, _ *Config) error
 	return nil
 }
 
+func (f *Facts) readShardSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) (err error) {
+	f.shardSlots, err = dbstate.ReadShardSlots(ctx, conn, cfg.Slot)
+	return err
+}
+
 // number is a setting, or 0 if it is none.
 func (f *Facts) number(setting string) int {
 	n, err := strconv.Atoi(f.Settings[setting])
@@ -154,6 +159,8 @@ func (f *Facts) Major() int { return dbstate.Major(f.Version) }
 // Slot is a row of pg_replication_slots. Columns that the server's version does not
 // have stay zero.
 type Slot dbstate.Slot
+
+func (s *Slot) created() bool { return s != nil && s.ConfirmedFlushLSN != 0 }
 
 // LSN reads PostgreSQL's X/X notation, or null as zero.
 type LSN = dbstate.LSN

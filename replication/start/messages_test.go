@@ -13,9 +13,6 @@ import (
 func incidents() map[string]change {
 	numbered := all(reads, func(w *world) { w.numbered = true })
 	onlyMessages := func(w *world) { w.Config.Tables.None, w.Facts.Tables = true, nil }
-	shardAt := func(at LSN) change {
-		return func(w *world) { w.shards.slots = map[string]*Slot{"s_0_of_2": {ConfirmedFlushLSN: at}} }
-	}
 	noWalsender := func(limit int) change {
 		return func(w *world) {
 			w.Senders = Usage{Used: limit, Most: limit}
@@ -52,9 +49,7 @@ func incidents() map[string]change {
 			w.Facts.Tables[0].Identity, w.Facts.Publication.needsIdentity = false, true
 		}),
 		"table-unlogged": table(func(t *Table) { t.Kind = "u" }),
-		"unsharding-1":   all(shardAt(40), noSlot),
-		"unsharding-2":   shardAt(40),
-		"unsharding-3":   shardAt(60),
+		"shard-slots":    all(noSlot, func(w *world) { w.shardSlots = []string{"s_0_of_2", "s_1_of_2"} }),
 	}
 }
 
@@ -76,14 +71,6 @@ func TestIncidentMessages(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestMessageForUnpublishedShards(t *testing.T) {
-	t.Parallel()
-	w := running()
-	w.Shard.Count = 2
-	j := &judge{cfg: &w.Config, Facts: &w.Facts}
-	printed.Golden(t, "shards-unpublished", j.unpublishedShards([]string{`CREATE PUBLICATION "p_0_of_2"`}).Error())
 }
 
 // requireWholeRemedy requires that a program which prints the fields gets every step in order, and no alternative as its repair.

@@ -13,7 +13,7 @@ import (
 
 // readPeers reads what the advice for a missing slot depends on.
 func (s *Session) readPeers(ctx context.Context, f *Facts) error {
-	if f.Slot != nil || s.cfg.sharded() {
+	if f.Slot != nil {
 		return nil
 	}
 	var outboxes []uint32

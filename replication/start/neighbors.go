@@ -9,7 +9,7 @@ import (
 )
 
 func (j *judge) defaultPublication() {
-	if hazard := repair.NewPublicationHazard(j.cfg.Publication); hazard != "" && !j.cfg.sharded() {
+	if hazard := repair.NewPublicationHazard(j.cfg.Publication); hazard != "" {
 		j.caution("publication", "%s", hazard)
 	}
 }

@@ -63,15 +63,11 @@ func (j *judge) mayPublish() error {
 		owned = owned && (j.Tables[i].Owned || !j.Tables[i].Chosen)
 	}
 	problem := func(reason, why string) error {
-		step := repair.Publishes
-		if j.cfg.sharded() { // which -setup does not support
-			step = repair.NotBySetup
-		}
 		if j.Slot == nil {
-			return configuredOrSetup(step, reason, errors.New(missing+why), create)
+			return configuredOrSetup(repair.Publishes, reason, errors.New(missing+why), create)
 		}
 		procedure := slotWithoutPublication(errors.New(missing+why), create)
-		procedure.Setup = step
+		procedure.Setup = repair.Publishes
 		return misconfigured(reason, procedure)
 	}
 	switch {
@@ -94,13 +90,6 @@ func (j *judge) mayPublish() error {
 // But never updates of a table without replica identity: PostgreSQL would refuse the
 // application's.
 func PublicationSQL(cfg *Config, f *Facts) string {
-	if cfg.sharded() {
-		return strings.Join(shardPublicationsSQL(cfg, f), "; ")
-	}
-	return singlePublicationSQL(cfg, f)
-}
-
-func singlePublicationSQL(cfg *Config, f *Facts) string {
 	var names []string
 	viaRoot, updates := "", ""
 	if cfg.PublishUpdates {
@@ -111,7 +100,7 @@ func singlePublicationSQL(cfg *Config, f *Facts) string {
 		if !t.Chosen || !t.logged() {
 			continue
 		}
-		names = append(names, t.publicationEntry(cfg.Shard.Index))
+		names = append(names, t.quoted())
 		if !t.Identity {
 			updates = ""
 		}
@@ -143,7 +132,7 @@ func NoInserts(publication string) error {
 // leave the publication's other tables alone.
 func (j *judge) republish(t *Table) []string {
 	alter := "ALTER PUBLICATION " + replication.Quote(j.cfg.Publication)
-	return []string{"BEGIN", alter + " DROP TABLE " + t.quoted(), alter + " ADD TABLE " + t.publicationEntry(j.cfg.Shard.Index), "COMMIT"}
+	return []string{"BEGIN", alter + " DROP TABLE " + t.quoted(), alter + " ADD TABLE " + t.quoted(), "COMMIT"}
 }
 
 // configured is a problem of the configuration that some SQL mends.

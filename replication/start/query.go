@@ -10,6 +10,3 @@ func (s *Snapshot) Tables() []Table { return s.tables }
 
 // FromSQL returns the table as a FROM item that selects exactly the rows that are relayed.
 func (t *Table) FromSQL() string { return t.quoted() }
-
-// RowsSQL returns the condition for the rows of this relay's shard, or "" without shards.
-func (t *Table) RowsSQL() string { return t.shardCondition() }

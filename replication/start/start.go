@@ -188,7 +188,7 @@ func (s *Session) connect(ctx context.Context) (err error) {
 }
 
 func (s *Session) read(ctx context.Context) (*Facts, error) {
-	f, err := s.readFacts(ctx)
+	f, err := Read(ctx, s.sql, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -316,8 +316,6 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 	case MakeSlot:
 		err := s.makeSlot(ctx, f)
 		return errors.Is(err, context.DeadlineExceeded), err
-	case createShardSlots:
-		return false, s.setUpOtherShards(ctx, f)
 	case NoteSlot:
 		return false, s.exec(ctx, "record the slot in the publication's comment", commentSQL(s.cfg.Publication, commentSlot+s.cfg.Slot))
 	case MakeFailover:

@@ -179,7 +179,7 @@ func TestRelayBehindAMigrationHoldsNoWalsender(t *testing.T) {
 	relay.mustLead(t)
 }
 
-// Shards have row filters, which PostgreSQL prints only with a lock on the table.
+// PostgreSQL prints a row filter only with a lock on the table.
 func TestLookBehindAMigrationHoldsNoWalsender(t *testing.T) {
 	t.Parallel()
 	db, cfg := newOutbox(t, pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 15)})) // the open transaction blocks all slots of a server

@@ -154,7 +154,7 @@ func (w *watch) sample(ctx context.Context) Sample {
 func newRows(d Decision) error {
 	var errs []error
 	for _, p := range d.Problems {
-		if p.About == "publication" || p.About == "table" || p.About == "standby" || p.About == "shards" {
+		if p.About == "publication" || p.About == "table" || p.About == "standby" {
 			errs = append(errs, p.Err)
 		}
 	}

@@ -12,7 +12,7 @@ const hashedOutboxSQL = `CREATE TABLE outbox (` + deployment.Columns + `, positi
 	CREATE TABLE outbox_0 PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 	CREATE TABLE outbox_1 PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)`
 
-// TestPartitionGroups runs a relay for each partition, and replaces them with one as docs/sharding.md says.
+// TestPartitionGroups runs a relay for each partition, and replaces them with one as docs/scaling.md says.
 func TestPartitionGroups(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, streaming)
@@ -21,7 +21,7 @@ func TestPartitionGroups(t *testing.T) {
 	groups := []*relay{whole.another("even", whole.db, "public.outbox_[02]"), whole.another("odd", whole.db, "public.outbox_[13]")}
 	for _, group := range groups {
 		delete(group.options, "slot.recover")
-		requireWords(t, group.setUp(), "slot recovery is off", "docs/sharding.md#groups-of-partitions")
+		requireWords(t, group.setUp(), "slot recovery is off", "docs/scaling.md#groups-of-partitions")
 		group.start()
 	}
 	f.startWriting(whole.db, "public")

@@ -3,6 +3,7 @@ package upgrade_test
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -139,6 +140,33 @@ func (d *deployment) stop(t *testing.T, relays ...*proctest.Relay) {
 		relay.Stop(t)
 	}
 	d.awaitTrue(t, `NOT EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND active)`)
+}
+
+// followAdvice runs -check and executes the SQL of the error that contains the text.
+func (d *deployment) followAdvice(t *testing.T, exitCode int, text string, args ...string) {
+	t.Helper()
+	check := d.relay(t, current(t), append(args, "-check", "-check.format=json")...)
+	check.MustEnd(t, exitCode, text)
+	var report struct {
+		Checks []struct{ Message, Repair string }
+	}
+	if err := json.Unmarshal([]byte(check.Stdout()), &report); err != nil {
+		t.Fatal(err)
+	}
+	for _, finding := range report.Checks {
+		if strings.Contains(finding.Message, text) {
+			conn := d.Connect(t)
+			statements := strings.Split(finding.Repair, ";")
+			if strings.Contains(finding.Repair, "DO $") {
+				statements = []string{finding.Repair}
+			}
+			for _, statement := range statements {
+				if _, err := conn.Exec(t.Context(), statement); err != nil {
+					t.Fatalf("%s: %v", statement, err)
+				}
+			}
+		}
+	}
 }
 
 // writers commit events in the background, on few keys so that reordering shows.

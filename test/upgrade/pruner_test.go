@@ -8,24 +8,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
-func TestUpgradeKeepsShardsAndTheirProof(t *testing.T) {
-	t.Parallel()
-	d, old, next := newDeployment(t), released(t, release.First), current(t)
-	d.createPrunerState(t)
-	relays := d.startShards(t, old, 2)
-	d.pruner(t, old, "-once", "-shard.count=2").MustEnd(t, 0)
-	writers := d.startWriters(t)
-	for index, relay := range relays {
-		relay.Stop(t)
-		writers.awaitMore(t)
-		d.relay(t, next, shardArgs(index, 2)...).Streaming(t).AwaitReady(t)
-	}
-	writers.awaitMore(t)
-	writers.stop()
-	d.requireDeliveredOnce(t)
-	d.requirePruned(t, next, "-shard.count=2")
-}
-
 // Rows committed after the old pruner's last pass can only be deleted if the new pruner accepts the stored proof.
 func TestUpgradeKeepsPrunerProof(t *testing.T) {
 	t.Parallel()

@@ -47,7 +47,7 @@ var (
 		{name: "pg_postmaster_start_time", purpose: "notice a restart or a failover"},
 		{name: "pg_current_wal_lsn", purpose: "check the slot and measure its lag", primary: true},
 		{name: "pg_current_wal_insert_lsn", purpose: "store the progress", primary: true},
-		{name: "pg_copy_logical_replication_slot", arguments: noSlot + ", " + noSlot, purpose: "create a slot for a snapshot or a shard"},
+		{name: "pg_copy_logical_replication_slot", arguments: noSlot + ", " + noSlot, purpose: "create a slot for a snapshot"},
 		{name: "pg_replication_slot_advance", arguments: noSlot + ", NULL", purpose: "avoid duplicates after a failed stream"},
 		{name: "pg_drop_replication_slot", arguments: noSlot, purpose: "replace a slot, finish a snapshot or switch to polling"},
 	}

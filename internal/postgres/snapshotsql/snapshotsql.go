@@ -9,17 +9,21 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// Rows selects the chosen rows. more is one more condition, or "".
-func Rows(rel *schema.Relation, from string, chosen replication.Selection, more string) string {
-	return "SELECT " + replication.ColumnsSQL(rel) + " FROM " + from + chosen.SQL(more)
+// Rows selects the chosen rows.
+func Rows(rel *schema.Relation, from string, chosen replication.Selection) string {
+	return selectSQL(rel, from) + chosen.SQL("")
 }
 
 // Estimate is Rows without columns. Before a stream's snapshot, its plan gives the number of rows.
-func Estimate(from string, chosen replication.Selection, more string) string {
-	return "SELECT FROM " + from + chosen.SQL(more)
+func Estimate(from string, chosen replication.Selection) string {
+	return "SELECT FROM " + from + chosen.SQL("")
 }
 
 // OlderRows selects the chosen rows up to the position at which polling begins.
 func OlderRows(rel *schema.Relation, from string, chosen replication.Selection, position string, done int64) string {
-	return Rows(rel, from, chosen.ByPosition(position), fmt.Sprintf("%s <= %d", replication.Quote(position), done))
+	return selectSQL(rel, from) + chosen.ByPosition(position).SQL(fmt.Sprintf("%s <= %d", replication.Quote(position), done))
+}
+
+func selectSQL(rel *schema.Relation, from string) string {
+	return "SELECT " + replication.ColumnsSQL(rel) + " FROM " + from
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -130,9 +129,7 @@ type Coverage struct {
 	// Unverifiable says why the publication could omit rows without a change of Ground; "" if it cannot.
 	Unverifiable string
 
-	publication string
-	rows        []*catalogRow // that make it include the table
-	shard       shard.Filter  // zero if it publishes every row
+	rows []*catalogRow // that make it include the table
 }
 
 // WrittenSinceSQL holds for rows whose transaction began after the last change of the publication's definition for the table.
@@ -144,9 +141,9 @@ func (c Coverage) WrittenSinceSQL() string {
 	return strings.Join(conditions, " AND ")
 }
 
-// Covers fails if the publication does not send every row of the table, or of one of its shards.
+// Covers fails if the publication does not send every row of the table.
 func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
-	c := Coverage{publication: p.name}
+	var c Coverage
 	if p.row == nil {
 		return c, replication.Configuration.Problem("no_publication", "publication %q does not exist; set %s to the relay's publication",
 			p.name, repair.Option("publication.name"))
@@ -167,11 +164,8 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 		return c, start.NoInserts(p.name)
 	}
 	if filter != "" {
-		var sharded bool
-		if c.shard, sharded = shard.ParseFilter(filter); !sharded {
-			return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
-				"publication %q hides rows of %s with the row filter %s, so delivery cannot be proven; remove the filter", p.name, t.Name, filter)
-		}
+		return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
+			"publication %q hides rows of %s with the row filter %s, so delivery cannot be proven; remove the filter", p.name, t.Name, filter)
 	}
 	c.Ground, c.rows = p.row.version(), []*catalogRow{p.row}
 	if table != nil {
@@ -183,7 +177,7 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	c.Ground += " c" + layout.version
 	listed := table != nil
 	for _, child := range layout.children {
-		if childFilter, sent := p.filters[child.Name]; !sent || childFilter != filter {
+		if childFilter, sent := p.filters[child.Name]; !sent || childFilter != "" {
 			return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
 				"publication %q does not include all rows of %s, which inherits from %s, so delivery cannot be proven; outbox-relay -check prints the repair",
 				p.name, child.Name, t.Name)

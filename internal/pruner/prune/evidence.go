@@ -104,6 +104,9 @@ func (r *round) viewSlots(ctx context.Context, v *view, names []string, stamp bo
 
 // viewCatalog is viewRelays followed by the tables and the publications.
 func (r *round) viewCatalog(ctx context.Context, stamp bool) (*view, error) {
+	if err := r.transact(ctx, r.checkShardSlots); err != nil {
+		return nil, err
+	}
 	v, err := r.viewRelays(ctx, stamp)
 	if err != nil {
 		return nil, err
@@ -129,6 +132,15 @@ func (r *round) viewCatalog(ctx context.Context, stamp bool) (*view, error) {
 		}
 	}
 	return v, nil
+}
+
+// checkShardSlots keeps all rows, because neither the relay's slot nor its progress rows know what the shards have delivered.
+func (r *round) checkShardSlots(ctx context.Context) error {
+	slots, err := dbstate.ReadShardSlots(ctx, r.conn, r.cfg.names()...)
+	if refusal := slots.Refusal(); refusal != nil {
+		return replication.Human.Problem(dbstate.ReasonShardSlots, "no rows are deleted: %w", refusal)
+	}
+	return err
 }
 
 // sight returns what a view shows of each relay's progress row or slot, and sets s.progress.
@@ -184,7 +196,6 @@ func (s *pass) collect(v *view) (*proof.Evidence, error) {
 		Above:        map[string]int64{},
 	}
 	s.coverage = map[string]catalog.Coverage{}
-	var streamed []catalog.Coverage
 	for _, relay := range s.cfg.Slots {
 		if v.usesPublication(relay.Name, s.table) && v.publicationErr != nil {
 			return nil, v.publicationErr
@@ -198,9 +209,9 @@ func (s *pass) collect(v *view) (*proof.Evidence, error) {
 			return nil, err
 		}
 		e.Grounds[relay.Name], e.Unverifiable[relay.Name] = coverage.Ground, coverage.Unverifiable != ""
-		s.coverage[relay.Name], streamed = coverage, append(streamed, coverage)
+		s.coverage[relay.Name] = coverage
 	}
-	return e, s.table.CheckShards(streamed)
+	return e, nil
 }
 
 func (s *pass) collectProgress(v *view, e *proof.Evidence, relay Slot, row progress.Row) {

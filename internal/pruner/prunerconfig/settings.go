@@ -17,7 +17,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
@@ -45,7 +44,6 @@ type Settings struct {
 	outboxes       tableList
 	slots          []string
 	publications   []string
-	shards         int
 	dropPartitions bool
 	losesTLS       bool // the relay's URL asks for more TLS than the pruner's own
 }
@@ -84,7 +82,7 @@ func Declare(version string) (*options.Set, *Settings) {
 	set.Rule(func() error { return s.completeTables(set) }, "table.include.list", "inbox.table")
 	set.Rule(func() error { return s.completeRetention(set) }, "retention.by")
 	set.Rule(func() error { return s.completePartitions(set) }, "partitions", "partitions.drop")
-	set.Rule(s.completeSlots, "slot.name", "publication.name", "shard.count")
+	set.Rule(s.completeSlots, "slot.name", "publication.name")
 	set.Rule(s.completeOperation, "assume.relayed.before", "once", "dry-run")
 	set.Rule(func() error { return s.completeListenAddress(set) }, "web.listen-address")
 	return set, s
@@ -94,8 +92,6 @@ func (s *Settings) declareProof(g *options.Group) {
 	p := &s.Prune
 	g.List(&s.slots, "slot.name", []string{sharedfile.DefaultSlot}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{sharedfile.DefaultPublication}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
-	g.Int(&s.shards, "shard.count", 1, "`number` of shards, as configured in the relays",
-		options.AtLeast(1), options.AtMost(100), options.Deprecated("migrate to one slot, see docs/sharding.md"))
 	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),
 		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", replication.ParseName, options.Identifier())
 	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
@@ -178,23 +174,10 @@ func (s *Settings) completeSlots() error {
 		return fmt.Errorf("publication.name: %d names for %d slots; give one for all, or one per slot", n, len(s.slots))
 	}
 	for i, name := range s.slots {
-		slot := prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]}
-		s.Prune.Slots = append(s.Prune.Slots, expandShards(slot, s.shards)...)
+		s.Prune.Slots = append(s.Prune.Slots, prune.Slot{Name: name, Publication: s.publications[min(i, len(s.publications)-1)]})
 	}
 	s.Prune.Relay = s.relaySelection()
 	return nil
-}
-
-// expandShards returns the slot and publication of each shard.
-func expandShards(base prune.Slot, count int) []prune.Slot {
-	if count == 1 {
-		return []prune.Slot{base}
-	}
-	slots := make([]prune.Slot, count)
-	for i := range slots {
-		slots[i] = prune.Slot{Name: shard.Name(base.Name, i, count), Publication: shard.Name(base.Publication, i, count)}
-	}
-	return slots
 }
 
 func (s *Settings) setupSQL(_ context.Context, asked *options.InfoError) (string, error) {

@@ -142,7 +142,7 @@ func TestTableListAcceptsNamesAndPatterns(t *testing.T) {
 func TestCommonOptionsAreReviewed(t *testing.T) {
 	t.Parallel()
 	reviewed := []string{
-		"batch.size", "check", "check.format", "progress.table", "publication.name", "schema.exclude.list", "schema.include.list", "shard.count",
+		"batch.size", "check", "check.format", "progress.table", "publication.name", "schema.exclude.list", "schema.include.list",
 		"slot.name", "table.exclude.list", "table.field.event.payload", "table.field.event.timestamp", "table.field.position", "table.include.list",
 	}
 	for _, name := range sharedfile.Relay().Peer {

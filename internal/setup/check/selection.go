@@ -94,8 +94,8 @@ func (n *notes) streamSnapshots() (due []dueSnapshot) {
 	for i := range n.facts.Tables {
 		if t := &n.facts.Tables[i]; t.Chosen && (t.Kind == "r" || t.Kind == "p") { // the snapshot omits what cannot be published
 			due = append(due, dueSnapshot{t.Carried(), []string{
-				snapshotsql.Estimate(t.FromSQL(), chosen, t.RowsSQL()),
-				snapshotsql.Rows(t.Carried(), t.FromSQL(), chosen, t.RowsSQL()),
+				snapshotsql.Estimate(t.FromSQL(), chosen),
+				snapshotsql.Rows(t.Carried(), t.FromSQL(), chosen),
 			}})
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -140,7 +139,8 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 	}
 	body := strings.NewReplacer(
 		"$store", replication.Literal(s.Progress.SQL()),
-		"$shard_suffix", shard.SuffixPattern,
+		"$shard_suffix", dbstate.ShardSuffixPattern,
+		"$shard_migration", dbstate.ShardMigration,
 		"$row", s.store().RowSQL("target"),
 		"$add_row", s.addRow(firstIf),
 		"$delete_row", s.store().DeleteHintSQL("target"),

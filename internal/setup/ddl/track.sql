@@ -20,7 +20,7 @@ $survey_resultsBEGIN
     END IF;
     IF EXISTS (SELECT FROM pg_replication_slots WHERE database = current_database() AND slot_name ~ ('^' || $name || '$shard_suffix')) THEN
         RAISE EXCEPTION 'relay % has shard slots, whose pending events would be skipped', $name
-            USING HINT = 'Migrate to one slot first; see docs/sharding.md.';
+            USING HINT = 'Do not drop them; follow $shard_migration.';
     END IF;
     IF NOT has_column AND NOT is_new THEN
         RAISE WARNING 'adding column % to %; %', $attribute, target,

@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/shard"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -30,7 +29,7 @@ type Facts struct {
 
 	publication *dbstate.Publication
 	slot        dbstate.SlotStatus
-	shardSlots  bool
+	shardSlots  dbstate.ShardSlots
 
 	rows    map[uint32]progress.Registration // by outbox; nil if the current user cannot read them
 	slotRow *progress.Registration           // for a relay whose tables have no position
@@ -76,11 +75,12 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, c *Config) error
 	var schemas []string
 	err := conn.QueryRow(ctx, `SELECT current_database()::text,
 			(SELECT jsonb_object_agg(name, setting) FROM pg_catalog.pg_settings WHERE name IN ('wal_level', 'effective_wal_level')),
-			ARRAY(SELECT nspname::text FROM pg_catalog.pg_namespace),
-			EXISTS (SELECT FROM pg_catalog.pg_replication_slots
-				WHERE database = current_database() AND slot_name ~ $1::text)`, "^"+c.Script.Name+shard.SuffixPattern).
-		Scan(&f.database, &f.server.Settings, &schemas, &f.shardSlots)
+			ARRAY(SELECT nspname::text FROM pg_catalog.pg_namespace)`).
+		Scan(&f.database, &f.server.Settings, &schemas)
 	if err != nil {
+		return err
+	}
+	if f.shardSlots, err = dbstate.ReadShardSlots(ctx, conn, c.Script.Name); err != nil {
 		return err
 	}
 	f.schemas = make(map[string]bool)
