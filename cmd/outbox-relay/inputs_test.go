@@ -76,7 +76,6 @@ func TestRelayOptionInAWorkerFileIsExplained(t *testing.T) {
 func TestQuotesAndCommentsInOwnFiles(t *testing.T) {
 	t.Parallel()
 	const insertHeader = `[{"header":"h","type":"InsertHeader","value.literal":"a # b"}]`
-	const twoCalls = "DropHeaders(headers=a) ; DropHeaders(headers=b)"
 	for _, test := range []struct{ name, text, want string }{
 		{"route.topic.regex", `"(?<routedByValue>.*)"`, "(?<routedByValue>.*)"},
 		{"route.topic.regex", `'(?<routedByValue>\w+)' # any type`, `(?<routedByValue>\w+)`},
@@ -87,7 +86,6 @@ func TestQuotesAndCommentsInOwnFiles(t *testing.T) {
 		{"snapshot.order.by", `"createdAt"`, `"createdAt"`},
 		{"progress.table", `"my.progress" # one name`, `"my.progress"`},
 		{"transforms.after", insertHeader, insertHeader},
-		{"transforms.after", twoCalls, twoCalls},
 		{"verify", `"isSent"`, `"isSent"`},
 		{"database.url", `"postgres://app@db/shop?sslmode=require"`, "postgres://app@db/shop?sslmode=require"},
 	} {

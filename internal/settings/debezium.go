@@ -34,7 +34,7 @@ func (i *imported) declare(g *options.Group) {
 	g.Bool(&i.strict, "config.strict", false, "reject keys that Debezium ignores, instead of logging a warning")
 	g.String(new(string), "config.connector", "", "`name` of the connector to import if the files define several")
 	g.List(new([]string), "config.ignore", nil, "`keys` of the imported configuration to ignore")
-	options.Parsed(g, &i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`, normalizeTransforms, options.Verbatim())
+	g.String(&i.after, router.TransformsOption, "", `transforms applied after routing, such as [{"type": "RegexRouter", "regex": "…", "replacement": "…"}, {"type": "DropHeaders", "headers": "a,b"}, {"type": "InsertHeader", "header": "x", "value.literal": "y"}]`, options.Verbatim())
 	g.Bool(&i.server, "debezium.server", false, "match Debezium Server: use the send time as the record timestamp, and ignore explicit partitions unless debezium.compatibility is 3.7 or later")
 }
 

@@ -46,11 +46,11 @@ func connectorFlag(t *testing.T, properties ...string) string {
 	return "-config=" + path
 }
 
-func TestOldSpellings(t *testing.T) {
+func TestDebeziumsSpellings(t *testing.T) {
 	t.Parallel()
-	s := mustParseArgs(t, "-snapshot.mode=initial", "-snapshot.mode=never", "-metrics.max-types=7", "-max.queue.size.in.bytes=64MiB")
-	if s.Relay.Replication.Snapshot != start.NoData || s.MaxTopics != 7 || s.Relay.Limits.Bytes != 64<<20 {
-		t.Errorf("snapshot mode %s, %d topics, %d bytes", s.Relay.Replication.Snapshot, s.MaxTopics, s.Relay.Limits.Bytes)
+	s := mustParseArgs(t, "-snapshot.mode=initial", "-snapshot.mode=never", "-max.queue.size.in.bytes=64MiB")
+	if s.Relay.Replication.Snapshot != start.NoData || s.Relay.Limits.Bytes != 64<<20 {
+		t.Errorf("snapshot mode %s, %d bytes", s.Relay.Replication.Snapshot, s.Relay.Limits.Bytes)
 	}
 }
 
@@ -59,21 +59,6 @@ func TestRetryDelayLimitsBackoff(t *testing.T) {
 	config := mustParseArgs(t, "-errors.retry.delay.max.ms=50").Kafka
 	if config.RetryBackoff.Milliseconds() != 50 || config.RetryBackoffMax.Milliseconds() != 50 {
 		t.Errorf("backoff is %s to %s, want 50ms", config.RetryBackoff, config.RetryBackoffMax)
-	}
-}
-
-func TestTransformCallSyntax(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		`DropHeaders(headers=a, b);`:                         `[{"headers":"a,b","type":"DropHeaders"}]`,
-		`InsertHeader( header = h , value.literal=k=v)`:      `[{"header":"h","type":"InsertHeader","value.literal":"k=v"}]`,
-		`InsertHeader(header=h,value.literal="x ""y"";(,)")`: `[{"header":"h","type":"InsertHeader","value.literal":"x \"y\";(,)"}]`,
-		`RegexRouter(regex="(.*)",replacement=x.$1) ; DropHeaders(headers=a,if.topic=x)`: `[{"regex":"(.*)","replacement":"x.$1","type":"RegexRouter"},` +
-			`{"headers":"a","if.topic":"x","type":"DropHeaders"}]`,
-	} {
-		if got := mustParseArgs(t, "-transforms.after="+text).imported.after; got != want {
-			t.Errorf("%s: got %s, want %s", text, got, want)
-		}
 	}
 }
 
@@ -133,7 +118,8 @@ func TestInvalidUsesOfReleasedOptions(t *testing.T) {
 	for want, args := range map[string][]string{
 		"need topic.prefix":       {"-heartbeat.interval.ms=1000"},
 		"writes the outbox table": {"-heartbeat.interval.ms=1", "-table.include.list=app.events", "-heartbeat.action.query=UPDATE events SET a = 1"},
-		"is not a JSON list":      {`-transforms.after=DropHeaders(headers="a)`},
+		"write a list as":         {`-transforms.after=DropHeaders(headers=a)`},
+		"and an event number":     {"-skip.lsn=16/B374D848"},
 		"only contain traces":     {"-otel.signals=logs"},
 		"config.strict rejects":   {connectorFlag(t, "slot.nmae=x"), "-config.strict"},
 	} {

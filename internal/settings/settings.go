@@ -109,7 +109,6 @@ func Declare(version string) (*options.Set, *Settings) {
 	s.otel.declare(set.Group("OpenTelemetry"))
 	s.imported.declare(set.Group("Debezium import"))
 	set.Share(sharedfile.Relay())
-	set.Aliases(aliases...)
 	set.SetImporter(&s.imported, configHelp)
 
 	set.Rule(func() error { s.chooseTables(set); return s.Relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")

@@ -50,11 +50,19 @@ func (s *Settings) declareSlot(g *options.Group) {
 func (s *Settings) declareSnapshot(g *options.Group) {
 	r := &s.Relay.Replication
 	options.Parsed(g, &r.Snapshot, "snapshot.mode", string(start.NoData),
-		"no_data sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
+		"no_data (or never) sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
 			"when_needed is like initial and also recreates a missing or lost slot. A snapshot requires SELECT on the tables and a free replication slot",
-		word[start.SnapshotMode], options.OneOf("no_data", "initial", "initial_only", "always", "when_needed"))
+		parseSnapshotMode, options.OneOf("no_data", "initial", "initial_only", "always", "when_needed", "never"))
 	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL", options.Verbatim())
 	g.String(&r.Selection.OrderBy, "snapshot.order.by", "", "`columns` to sort snapshot rows by; the default is table.field.position if it exists, otherwise physical order", options.Verbatim())
+}
+
+// parseSnapshotMode also accepts never, which is Debezium's name for no_data before version 2.6.
+func parseSnapshotMode(text string) (start.SnapshotMode, error) {
+	if text == "never" {
+		return start.NoData, nil
+	}
+	return start.SnapshotMode(text), nil
 }
 
 // declareTables adds the lists that choose tables, messages and columns.

@@ -40,7 +40,7 @@ func TestOnlyTheLeaderSendsHeartbeats(t *testing.T) {
 			if mode == "-mode=polling" {
 				d.setUpPolling(t, next)
 			}
-			leader := d.relay(t, next, heartbeatArgs(mode, "-transforms.after=InsertHeader(header=h,value.literal=x)")...).Streaming(t)
+			leader := d.relay(t, next, heartbeatArgs(mode, `-transforms.after=[{"type": "InsertHeader", "header": "h", "value.literal": "x"}]`)...).Streaming(t)
 			standby := d.relay(t, next, heartbeatArgs(mode, "-heartbeat.action.query=INSERT INTO beat VALUES ('standby')")...).Listening(t)
 			awaitResponse(t, standby, "/status", "waiting_for_slot")
 			d.Exec(t, `DELETE FROM beat`)

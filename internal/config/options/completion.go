@@ -3,17 +3,13 @@ package options
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // completionScript implements -completion.
 func (s *Set) completionScript(_ context.Context, request *InfoError) (string, error) {
-	var offered []*Option
-	for o := range s.each() {
-		if o.current() {
-			offered = append(offered, o)
-		}
-	}
+	offered := slices.Collect(s.each())
 	switch request.Value {
 	case "zsh":
 		return zshCompletion(s.program.Name, offered), nil

@@ -77,7 +77,7 @@ func (s *Set) commonOptions(w io.Writer) {
 		common = append(common, s.option(name))
 	}
 	if common == nil {
-		common = slices.DeleteFunc(slices.Collect(s.each()), func(o *Option) bool { return !o.current() })
+		common = slices.Collect(s.each())
 	}
 	for _, o := range common {
 		head, _ := o.usage()

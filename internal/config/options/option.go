@@ -123,9 +123,6 @@ type Option struct {
 	lacks    bool // the text is no value yet
 
 	namesOption func(text string) bool // if set, the name of an option is allowed too
-
-	alias       bool   // an old name, which holds no value itself
-	deprecation string // advice for users of a deprecated option
 }
 
 // assign stores one value. The error shows the value unless it is secret.

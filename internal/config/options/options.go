@@ -56,7 +56,7 @@ type Program struct {
 	Name    string // as typed; upper-cased it is also the prefix of the environment variables
 	Version string
 	Summary string // one or two sentences
-	// Common are the options that -help shows, in this order; the others are in -help all. None means all that are not deprecated.
+	// Common are the options that -help shows, in this order; the others are in -help all. None means all.
 	Common   []string
 	Examples []string // command lines, with what they do in a comment before them
 	Footer   string   // the exit codes
@@ -79,9 +79,6 @@ type Set struct {
 	peerValues map[string]string // by option name
 	bothLines  []Assignment      // the lines without the prefix for options that both programs have, from the weakest to the strongest
 	peerLines  []peerLine
-
-	aliases        map[string]Alias // by old name
-	deprecatedUses []deprecatedUse
 }
 
 // rule is a condition over several options.
@@ -96,7 +93,6 @@ func New(program Program) *Set {
 		program: program,
 		prefix:  variable(program.Name) + "_",
 		byName:  map[string]*Option{},
-		aliases: map[string]Alias{},
 
 		peerValues: map[string]string{},
 	}
@@ -155,7 +151,6 @@ func (s *Set) parse(line []Assignment, lineMistakes []error, env []string) error
 	}
 	line = s.ownLines(line, false)
 	files.out = s.withoutReplaced(files.out, slices.Concat(vars, line))
-	line, vars, files.out = s.resolveAliases(line), s.resolveAliases(vars), s.resolveAliases(files.out)
 	imported, fileMistakes := s.importAll(files.foreign, env, files.out, vars, line)
 
 	// The weakest source first, so that a stronger one overwrites it; the report starts with the strongest.

@@ -42,7 +42,7 @@ func (s *Set) ParseAsPeerOf(other *Set, skip func(name string) bool) error {
 		}
 		lines = append(lines, line.Assignment)
 	}
-	mistakes = append(mistakes, s.apply(s.resolveAliases(s.ownLines(lines, s.hasPeerLine(lines))))...)
+	mistakes = append(mistakes, s.apply(s.ownLines(lines, s.hasPeerLine(lines)))...)
 	if report := s.report(slices.Concat(mistakes, s.missing(), s.broken())); report != nil {
 		return report
 	}

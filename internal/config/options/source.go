@@ -87,7 +87,7 @@ func (s *Set) Text(name string) string { return s.option(name).text }
 func (s *Set) Effective() []Setting {
 	var out []Setting
 	for o := range s.each() {
-		if !o.info && !o.alias {
+		if !o.info {
 			shown := o.show(o.text)
 			setting := Setting{Name: o.name, Value: shown, Hidden: shown != o.text, Lacks: o.lacks, Source: o.source, Variable: s.prefix + variable(o.name)}
 			setting.NotPath = o.holdsContent()

@@ -11,9 +11,6 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/rs/zerolog"
-
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Place locates an event: the commit LSN of its transaction and its number in that
@@ -25,7 +22,7 @@ type Place struct {
 
 func (p Place) String() string { return fmt.Sprintf("%s#%d", p.LSN, p.Row) }
 
-// ParsePlace parses the value of skip.lsn. An LSN without a number gives Row 0: the only event of that transaction.
+// ParsePlace parses the value of skip.lsn.
 func ParsePlace(text string) (Place, error) {
 	if text == "" {
 		return Place{}, nil
@@ -33,11 +30,8 @@ func ParsePlace(text string) (Place, error) {
 	if position, err := strconv.ParseUint(text, 10, 63); err == nil && position > 0 {
 		return Place{LSN: pglogrepl.LSN(position), Row: 1}, nil
 	}
-	position, number, numbered := strings.Cut(text, "#")
+	position, number, _ := strings.Cut(text, "#")
 	lsn, err := pglogrepl.ParseLSN(position)
-	if !numbered && err == nil && strings.Trim(position, "0123456789abcdefABCDEF") == "/" && lsn != 0 {
-		return Place{LSN: lsn}, nil
-	}
 	row, rowErr := strconv.Atoi(number)
 	if err != nil || rowErr != nil || lsn == 0 || row < 1 {
 		return Place{}, errors.New("must be an LSN and an event number, such as 16/B374D848#2, or in polling mode the position of a row")
@@ -115,33 +109,26 @@ func newSkipper(cfg *Config) *skipper {
 	return s
 }
 
-// matches fails if only a transaction was selected and it has a second event. Nothing of it is confirmed then.
-func (s *skipper) matches(at Place, id []byte, of *event) (bool, error) {
+func (s *skipper) matches(at Place, id []byte, of *event) bool {
 	if s == nil {
-		return false, nil
+		return false
 	}
 	whole := s.ID == "" || s.ID == string(id)
 	if !whole && !s.lists(id, of) {
-		return false, nil
+		return false
 	}
-	anyRow := s.Row == 0 && s.LSN == at.LSN && at.Row > 0
-	if s.Place != (Place{}) && s.Place != at && !anyRow {
+	if s.Place != (Place{}) && s.Place != at {
 		if s.ID != "" && !s.misplaced {
 			s.misplaced = true
 			s.log.Warn().Str("skip_id", s.ID).
 				Msg("event not skipped: skip.id matches but skip.lsn does not, as after a mode switch or slot recovery; if ids are unique, set only skip.id")
 		}
-		return false, nil
-	}
-	if anyRow && s.ID == "" && at.Row > 1 {
-		return false, Fatal(replication.Configuration.Problem("skip",
-			"nothing was skipped, because transaction %[1]s has several events; select one with %[2]s '%[1]s#N' or %[3]s",
-			s.LSN, repair.Option("skip.lsn"), repair.Option("skip.id")))
+		return false
 	}
 	s.unmatched = slices.DeleteFunc(s.unmatched, func(listed string) bool { return whole || listed == string(id) })
 	s.pending = slices.DeleteFunc(s.pending, func(earlier skipped) bool { return earlier.id == string(id) })
 	s.pending = append(s.pending, skipped{at: at, id: string(id)})
-	return true, nil
+	return true
 }
 
 // lists reports whether the id is one of several in skip.id.

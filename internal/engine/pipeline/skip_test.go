@@ -51,18 +51,6 @@ func TestSkipSeveralIDs(t *testing.T) {
 	}
 }
 
-func TestSkipOfABareLSNFailsIfItsTransactionHasSeveralEvents(t *testing.T) {
-	t.Parallel()
-	skip := pipeline.Skip{Place: pipeline.Place{LSN: 700}}
-	f := newFixture(t, pipeline.Origin{}, pipeline.Options{Errors: pipeline.Errors{Skip: skip}})
-	f.lsn = skip.LSN - 1
-	f.begin(t)
-	must(t, f.Insert(f.table, row("1", "order", "k", "T", "{}")))
-	if err := f.Insert(f.table, row("2", "order", "k", "T", "{}")); !pipeline.IsFatal(err) {
-		t.Errorf("got %v for the second event, want a fatal error", err)
-	}
-}
-
 // Ids can repeat across tables, and a position can be that of another event after a mode switch.
 func TestSkipWithAnIDAndAnLSNRequiresBothToMatch(t *testing.T) {
 	t.Parallel()
@@ -72,10 +60,8 @@ func TestSkipWithAnIDAndAnLSNRequiresBothToMatch(t *testing.T) {
 		sent  []string
 	}{
 		"its place":                    {pipeline.Place{LSN: commit, Row: 2}, []string{"a"}},
-		"its transaction":              {pipeline.Place{LSN: commit}, []string{"a"}},
 		"another row":                  {pipeline.Place{LSN: commit, Row: 1}, []string{"a", "b"}},
 		"a row of another transaction": {pipeline.Place{LSN: commit + 1, Row: 2}, []string{"a", "b"}},
-		"another transaction":          {pipeline.Place{LSN: commit + 1}, []string{"a", "b"}},
 	} {
 		f := newFixture(t, pipeline.Origin{}, pipeline.Options{Errors: pipeline.Errors{Skip: pipeline.Skip{Place: tt.place, ID: "b"}}})
 		f.lsn = commit - 1

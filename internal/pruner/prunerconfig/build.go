@@ -22,7 +22,7 @@ func (s *Settings) Build(reg prometheus.Registerer, log zerolog.Logger, out io.W
 	return config
 }
 
-// LogNotices reports deprecated options, and lines of a shared file that may be meant for the pruner but do not apply to it.
+// LogNotices reports doubtful values, and lines of a shared file that may be meant for the pruner but do not apply to it.
 func (s *Settings) LogNotices(log zerolog.Logger) {
 	s.set.LogWarnings(log)
 	if _, shared := s.set.PeerValue("batch.size"); shared && s.Prune.BatchSize == 0 {
