@@ -19,7 +19,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/password"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -121,9 +120,9 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w", program, err))
 	}
 	if wrongPassword {
-		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role%s. "+
+		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
 			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
-			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, password.Hint(role.Password), replication.Quote(role.Name)))
+			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
 	}
 	if pgsession.RejectedByPooler(err) {
 		j.report.Warning("the " + program + " cannot log in, and the setup does not configure the pooler: " + err.Error())

@@ -46,15 +46,3 @@ func TestPreparedPasswordHasTheServersHash(t *testing.T) {
 		}
 	}
 }
-
-func TestSecondLoginIsOnlyForPasswordsThatWereHashedDifferently(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]bool{
-		"": false, "plain 'ASCII'": false, "pässword": false, "pa\u0308ssword": false, "😀": false, "a\u00a0b": false, "tab\t": false,
-		"m²": true, "µs": true, "ﬁn": true, "soft\u00adhyphen": true,
-	} {
-		if _, got := password.ForEarlierHash(text); got != want {
-			t.Errorf("%q: got %t, want %t", text, got, want)
-		}
-	}
-}

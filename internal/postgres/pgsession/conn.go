@@ -35,11 +35,7 @@ func Configure(config *pgx.ConnConfig, applicationName string) {
 // Connect opens an SQL connection with a configuration that has passed Configure, and pins it if it is direct.
 func Connect(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
 	config.DialFunc = (&net.Dialer{KeepAliveConfig: keepAlive, Control: limitUnacknowledged}).DialContext
-	var conn *pgx.Conn
-	err := LogIn(&config.Config, func() (err error) {
-		conn, err = pgx.ConnectConfig(ctx, config)
-		return err
-	})
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, err
 	}
