@@ -18,7 +18,7 @@ contents:
   - { src: deploy/systemd/*.service, dst: /usr/lib/systemd/system/ }
   - { src: deploy/systemd/*.timer, dst: /usr/lib/systemd/system/ }
   - { src: deploy/systemd/*.conf, dst: /etc/outbox-relay/, type: config|noreplace }
-  # The files of earlier packages. Without an owner, rpm would rename them during an upgrade.
+  # An administrator may have these files. Every package has owned them, so rpm would rename or remove them during an upgrade to one that does not.
   - { dst: /etc/outbox-relay/outbox-relay.conf, type: ghost, packager: rpm }
   - { dst: /etc/outbox-relay/outbox-pruner.conf, type: ghost, packager: rpm }
   - { src: man/*, dst: /usr/share/man/man8/ }

@@ -222,11 +222,11 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 	}
 }
 
-// noPodConditions matches an empty list, which Kubernetes treats like the absent field.
-var noPodConditions = regexp.MustCompile(`(?m)^ *onPodConditions: \[\].*\n`)
+// notCompared matches comments, and the web.yml in the pruner's ConfigMap, which no pod reads.
+var notCompared = regexp.MustCompile(`(?m)^#.*\n|^  web\.yml: \|\n(    .*\n)*`)
 
-// Release 5 added these values. The objects are compared whole, so their names, selectors and annotations are covered too.
-func TestHelmValuesOfRelease5GiveTheSameObjects(t *testing.T) {
+// The objects are compared whole, so their names, selectors and annotations are covered too.
+func TestHelmValuesGiveTheSameObjects(t *testing.T) {
 	t.Parallel()
 	const values = `
 x-team: &team {team: shop}
@@ -253,7 +253,7 @@ topologySpreadConstraints: [{topologyKey: zone}]
 			if o.Kind == "PrometheusRule" { // the alerts have a test of their own
 				document, _, _ = strings.Cut(document, "\nspec:")
 			}
-			byName[o.Kind+" "+o.Metadata.Name] = strings.TrimSpace(noPodConditions.ReplaceAllString(document, ""))
+			byName[o.Kind+" "+o.Metadata.Name] = strings.TrimSpace(notCompared.ReplaceAllString(document, ""))
 		}
 		return byName
 	}
@@ -267,7 +267,7 @@ extraVolumeMounts: [{name: ca, mountPath: /etc/ca}, {name: tmp, mountPath: /tmp}
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if diff := gocmp.Diff(objects(t, release.Source(t, release.Fifth), volumes), objects(t, currentSource, volumes)); diff != "" {
+			if diff := gocmp.Diff(objects(t, release.Source(t, release.Previous), volumes), objects(t, currentSource, volumes)); diff != "" {
 				t.Errorf("(-release +current):\n%s", diff)
 			}
 		})

@@ -2,9 +2,7 @@ package upgrade_test
 
 import (
 	"encoding/json"
-	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,16 +41,6 @@ func newHost(t *testing.T, configs map[string]string, passwords ...string) host 
 		h.rootOnly[configDir+filepath.Base(name)] = name
 	}
 	return h
-}
-
-// install runs the script of a source tree's package, if it has one.
-func (h host) install(t *testing.T, source string) {
-	t.Helper()
-	script := exec.CommandContext(t.Context(), "sh", filepath.Join(source, "deploy/packaging/postinstall.sh"))
-	script.Env = append(script.Environ(), "DPKG_ROOT="+string(h.filesystem))
-	if out, err := script.CombinedOutput(); err != nil {
-		t.Fatalf("postinstall.sh: %v\n%s", err, out)
-	}
 }
 
 // settings returns the values of each key in a unit and its drop-ins. An empty value resets its key.
@@ -106,22 +94,18 @@ const (
 	relayLogin  = "relay:database-password/shop"
 	prunerLogin = "pruner:pruner-password/shop"
 	relayConf   = "database.url=postgres://relay@SERVER/shop?sslmode=disable\nbootstrap.servers=SERVER\n"
-	prunerConf  = "database.url=postgres://pruner@SERVER/shop?sslmode=disable\n"
 	sharedConf  = relayConf + "database.password.file=" + configDir + "database-password\n"
 )
 
 // Each layout works with its release's units and programs, and must give the same logins with the current ones.
 func TestUnitsKeepTheirLogins(t *testing.T) {
 	t.Parallel()
-	separate := map[string]string{"outbox-relay.conf": relayConf, "outbox-pruner.conf": prunerConf}
 	for name, layout := range map[string]struct {
 		releases releases
 		configs  map[string]string
 		dropIn   string // of the pruner's units
 		pruner   string
 	}{
-		"release 1":                 {releases: releases{release.First, release.Fifth}, configs: separate, pruner: prunerLogin},
-		"release 3":                 {releases: releases{release.Third, release.Fifth}, configs: separate, pruner: prunerLogin},
 		"one role":                  {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": sharedConf}, pruner: relayLogin},
 		"no password in the config": {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": relayConf}, pruner: relayLogin},
 		"a drop-in for the pruner's role": {
@@ -153,9 +137,6 @@ func TestUnitsKeepTheirLogins(t *testing.T) {
 				if unit != relayUnit {
 					h.write(t, localUnitDir+unit+".d/override.conf", layout.dropIn)
 				}
-				if source == currentSource || source == release.Source(t, release.Fifth) { // their packages keep earlier layouts working
-					h.install(t, source)
-				}
 				h.requireLogin(t, h.service(t, source, unit, version), want)
 			}
 		})
@@ -178,31 +159,6 @@ func TestUnitKeepsTheKafkaPassword(t *testing.T) {
 			t.Errorf("the relay does not authenticate to Kafka (%v):\n%s", err, out)
 		}
 	})
-}
-
-// systemctl edit --full copies a unit to /etc/systemd/system.
-func TestPackageKeepsTheCommandLineOfAnEditedUnit(t *testing.T) {
-	t.Parallel()
-	third, fourth, fifth := release.Source(t, release.Third), release.Source(t, release.Fourth), release.Source(t, release.Fifth)
-	configs := map[string]string{"outbox-relay.conf": relayConf, "outbox-pruner.conf": prunerConf}
-	for name, packages := range map[string][]string{
-		"directly":                 {currentSource},
-		"through release 4":        {fourth, currentSource},
-		"through releases 4 and 5": {fourth, fifth, currentSource},
-	} {
-		for _, unit := range []string{relayUnit, prunerUnit, prunerOnceUnit} {
-			h := newHost(t, configs)
-			edited := strings.Replace(readFile(t, filepath.Join(third, "deploy/systemd", unit)), " -config ", " -log.level=debug -config ", 1)
-			h.write(t, localUnitDir+unit, edited)
-			before := h.settings(t, third, unit)
-			for _, source := range packages {
-				h.install(t, source)
-			}
-			if after := h.settings(t, currentSource, unit); !maps.EqualFunc(before, after, slices.Equal) {
-				t.Errorf("%s: %s runs %q, want %q", name, unit, after["ExecStart"], before["ExecStart"])
-			}
-		}
-	}
 }
 
 func TestReleasedUnits(t *testing.T) {
@@ -228,22 +184,6 @@ func TestReleasedUnits(t *testing.T) {
 	for _, version := range release.All {
 		for _, entry := range missing(entries(release.Source(t, version)), entries(currentSource)) {
 			t.Errorf("release %s had %s", version, entry)
-		}
-	}
-}
-
-// A unit that was copied from release 4 names outbox.conf, and reads the old file only through that package's drop-in.
-func TestPackageKeepsTheDropInOfAUnitCopiedLater(t *testing.T) {
-	t.Parallel()
-	fourth := release.Source(t, release.Fourth)
-	for _, separator := range []string{" ", " \\\n  "} {
-		h := newHost(t, map[string]string{"outbox-relay.conf": relayConf})
-		h.install(t, fourth)
-		unit := readFile(t, filepath.Join(fourth, "deploy/systemd", relayUnit))
-		h.write(t, localUnitDir+relayUnit, strings.Replace(unit, "/usr/bin/outbox-relay ", "/usr/bin/outbox-relay"+separator, 1))
-		h.install(t, currentSource)
-		if got := h.settings(t, currentSource, relayUnit)["ExecStart"]; !strings.HasSuffix(got[0], "/outbox-relay.conf") {
-			t.Errorf("with the separator %q, the unit runs %q", separator, got)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# The pruner's options. Relays of earlier charts read this ConfigMap too, until a rollout has replaced them.
+# The pruner's options.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,6 +6,3 @@ metadata:
   labels: {{- include "outbox-relay.labels" . | nindent 4 }}
 data:
   outbox.conf: | {{- include "outbox-relay.prunerConfig" . | nindent 4 }}
-  {{- if (.Values.web).tlsSecret }}
-  web.yml: | {{- include "outbox-relay.webConfig" . | nindent 4 }}
-  {{- end }}
