@@ -6,15 +6,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // deployment is a state, with what else its operator's script depends on.
 type deployment struct {
 	state
-	worksWith  release.Version // the release whose behavior it guards, if it is a named one
-	mustWork   bool            // that release is being compared
+	mustWork   bool // with the previous release
 	tls        bool
 	noPruner   bool
 	setupEnv   []string       // variables of the administrator's -setup
@@ -84,17 +81,15 @@ func verifiesServer(prunerHost string) func(*world) {
 
 // deployments are the named states on which a release must work.
 func deployments() []deployment {
-	return slices.Concat(guarding(release.Fourth, deploymentsOfRelease4()), guarding(release.Fifth, deploymentsOfRelease5()))
-}
-
-func guarding(version release.Version, all []deployment) []deployment {
+	all := namedDeployments()
 	for i := range all {
-		all[i].worksWith = version
+		all[i].mustWork = true
 	}
 	return all
 }
 
-func deploymentsOfRelease4() []deployment {
+func namedDeployments() []deployment {
+	const owner = `CREATE ROLE $owner LOGIN CREATEROLE; ALTER DATABASE $db OWNER TO $owner; GRANT CREATE ON SCHEMA public TO $owner`
 	const inbox = `CREATE TABLE inbox (id uuid PRIMARY KEY, processed_at timestamptz NOT NULL); GRANT SELECT, DELETE ON inbox TO $relay`
 	return []deployment{
 		{state: state{name: "pruner's role in the file", options: []string{ownPruner}}},
@@ -115,12 +110,6 @@ func deploymentsOfRelease4() []deployment {
 			afterSetup: func(w *world) { w.exec(inbox) }},
 		{state: state{name: "PGPASSWORD of the administrator", role: "scram_d", sql: []string{relayRole + " PASSWORD 'secret'"},
 			prepare: func(w *world) { w.env = append(w.env, "PGPASSWORD=secret") }}, setupEnv: []string{"PGPASSWORD=of-the-administrator"}},
-	}
-}
-
-func deploymentsOfRelease5() []deployment {
-	const owner = `CREATE ROLE $owner LOGIN CREATEROLE; ALTER DATABASE $db OWNER TO $owner; GRANT CREATE ON SCHEMA public TO $owner`
-	return []deployment{
 		{state: state{name: "pruner's URL, and an administrator who is no superuser", sql: []string{owner}, admin: "$owner",
 			options: []string{polling}, prepare: prunerURLInFile("$pruner")}},
 		{state: state{name: "two outboxes with an envelope", tables: []string{"public.outbox", "public.audit"},

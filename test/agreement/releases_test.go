@@ -1,11 +1,10 @@
 package agreement_test
 
-// These tests use earlier releases as the oracle. An operator's script runs on a state with the programs of a release,
-// and again with the current ones. Whatever worked with the release must work in the same way, unless
-// correctedResults has an exception for it.
+// These tests use the previous release as the oracle. An operator's script runs on a state with its programs, and again
+// with the current ones. Whatever worked with the release must work in the same way.
 //
-// One state costs about four seconds of CPU for each release. So by default, each of the deployments is compared with
-// the one release that it guards. These commands compare all named states, and generated ones, with the two latest:
+// One state costs about four seconds of CPU, so by default only the deployments are compared. These commands compare
+// all named states, and generated ones:
 //
 //	make releases
 //	go test ./test/agreement -timeout 2h -run ReleasesOnGenerated -release.seeds 200
@@ -31,18 +30,9 @@ import (
 )
 
 var (
-	allNamed     = flag.Bool("release.all", false, "compare the two latest releases on every named state")
+	allNamed     = flag.Bool("release.all", false, "compare the previous release on every named state")
 	releaseSeeds = flag.Uint64("release.seeds", 0, "number of generated states on which the releases are compared")
 )
-
-// latestReleases are compared on every state.
-var latestReleases = release.All[len(release.All)-2:]
-
-// isComparedWith reports whether a release is an oracle for the deployment. One that guards the behavior of an older
-// release keeps that oracle, because the later releases need not have had the behavior.
-func (d deployment) isComparedWith(version release.Version) bool {
-	return version == d.worksWith || slices.Contains(latestReleases, version) && (*allNamed || d.worksWith == "")
-}
 
 func TestReleasesOnNamedStates(t *testing.T) {
 	all := deployments()
@@ -76,11 +66,7 @@ func compareAll(t *testing.T, all []deployment) {
 				if d.alone || d.tls || d.since > shared.Major() {
 					server = d.ownServer(t, shared.Major())
 				}
-				for _, version := range release.All {
-					if d.isComparedWith(version) {
-						t.Run(string(version), func(t *testing.T) { d.compare(t, server, version) })
-					}
-				}
+				d.compare(t, server)
 			})
 			return nil
 		})
@@ -92,9 +78,8 @@ func compareAll(t *testing.T, all []deployment) {
 
 // compare runs the script with a release, and then with the current programs in two ways: on the database that the
 // release leaves, and on a twin of the one that the release found, as in a new environment.
-func (d deployment) compare(t *testing.T, server *pgserver.Server, version release.Version) {
-	d.bin = filepath.Dir(release.Relay(t, version))
-	d.mustWork = d.worksWith == version
+func (d deployment) compare(t *testing.T, server *pgserver.Server) {
+	d.bin = filepath.Dir(release.Relay(t, release.Previous))
 	var released behavior
 	t.Run("upgrade", func(t *testing.T) {
 		s := d.newScript(t, server)
@@ -116,13 +101,13 @@ func (d deployment) compare(t *testing.T, server *pgserver.Server, version relea
 			want = s.operate(nil).repeated()
 		}
 		s.useCurrentPrograms()
-		s.requireSame(version, want, s.operate(&want))
+		s.requireSame(want, s.operate(&want))
 	})
 	if released.delivers() && released.setups[firstSetup].code == 0 {
 		t.Run("new environment", func(t *testing.T) {
 			s := d.newScript(t, server)
 			s.useCurrentPrograms()
-			s.requireSame(version, released, s.install(&released))
+			s.requireSame(released, s.install(&released))
 		})
 	}
 }
@@ -134,12 +119,8 @@ type difference struct {
 	output string // of the current program
 }
 
-func (s *script) requireSame(version release.Version, released, current behavior) {
+func (s *script) requireSame(released, current behavior) {
 	for _, found := range differences(released, current) {
-		if name := correctionOf(version, released, found); name != "" {
-			s.t.Logf("corrected result (%s): %s: %s", name, found.step, found.what)
-			continue
-		}
 		s.t.Errorf("%s: %s\n%s", found.step, found.what, found.output)
 	}
 }

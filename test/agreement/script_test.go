@@ -62,11 +62,6 @@ type exit struct {
 
 func (b behavior) delivers() bool { return len(b.records) > 0 }
 
-// skipsAnEvent reports a backlog that lacks an event before its newest one.
-func (b behavior) skipsAnEvent() bool {
-	return len(b.backlog) > 0 && len(b.backlog) < slices.Max(b.backlog)
-}
-
 func (b behavior) prunerRejectsServer() bool { return strings.Contains(b.prunerOutput, "x509: ") }
 
 // repeated leaves out what happens only once.

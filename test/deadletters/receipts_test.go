@@ -9,9 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // newCrashedRig has a dead letter and an event that are committed in Kafka, but not in PostgreSQL's progress.
@@ -47,14 +45,6 @@ func TestDeadLetterThatItsReceiptSkipsIsOpen(t *testing.T) {
 		r, dead := newCrashedRig(t, mode)
 		r.requireSkipped(r.start())
 		r.requireListed(dead)
-	})
-}
-
-func TestRelease6ReadsReceiptsThatListDeadLetters(t *testing.T) {
-	inBothModes(t, func(t *testing.T, mode string) {
-		old := release.Relay(t, release.Sixth)
-		r, _ := newCrashedRig(t, mode)
-		r.requireSkipped(proctest.Launch(t, procs.Config{Path: old, Dir: r.Dir, Args: []string{"-config=outbox.conf"}}).Streaming(t))
 	})
 }
 

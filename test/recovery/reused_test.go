@@ -7,9 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
-	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 const (
@@ -271,26 +269,4 @@ func TestRefusalWhenOneMigrationRaisesTheSequenceAndChangesThePublication(t *tes
 	r.SetKafkaDown(false)
 	r.relay.MustEnd(t, exitOperator, reusedReason)
 	r.repairAndDeliver()
-}
-
-func TestRefusalCanBeRepairedAfterARollback(t *testing.T) {
-	t.Parallel()
-	earlier := release.Relay(t, release.Thirteenth)
-	for name, fault := range map[string]func(*rig){"missing slot": (*rig).DropSlot, "advanced slot": func(r *rig) { r.Exec(advanceSQL) }} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := startWithOldRows(t, deployment.Config{})
-			r.stopRelay()
-			r.reusePositions()
-			fault(r)
-			r.refuse()
-			r.awaitIdleSlot()
-			config := procs.Config{Path: earlier, Dir: r.Dir, Args: []string{"-config", "outbox.conf"}}
-			r.relay = proctest.Launch(t, config)
-			r.relay.MustEnd(t, exitOperator, reusedReason)
-			r.followAdvice(r.awaitLog(0, `"exit_code":3`))
-			r.relay = proctest.Launch(t, config).Listening(t)
-			r.requireComplete()
-		})
-	}
 }

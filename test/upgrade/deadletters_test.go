@@ -10,18 +10,18 @@ import (
 )
 
 // Stored format 6 adds the keys dead and key to a progress row's state. It needs no new setup, and release 6 runs on it.
-func TestRelease6RunsOnOpenDeadLetters(t *testing.T) {
+func TestPreviousReleaseRunsOnOpenDeadLetters(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"replication", "polling"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			testRelease6RunsOnOpenDeadLetters(t, mode)
+			testPreviousReleaseRunsOnOpenDeadLetters(t, mode)
 		})
 	}
 }
 
-func testRelease6RunsOnOpenDeadLetters(t *testing.T, mode string) {
-	d, old, next := newDeployment(t), released(t, release.Sixth), current(t)
+func testPreviousReleaseRunsOnOpenDeadLetters(t *testing.T, mode string) {
+	d, old, next := newDeployment(t), released(t, release.Previous), current(t)
 	args := []string{"-mode=" + mode, "-slot.recover", "-errors.tolerance=all", "-errors.deadletterqueue.topic.name=" + deadLetterTopic}
 	deliver := func(version programs) {
 		relay := d.relay(t, version, args...).Streaming(t)

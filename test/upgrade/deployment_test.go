@@ -37,12 +37,8 @@ func current(t *testing.T) programs {
 	return programs{relay: proctest.Build(t, procs.RelayPackage), pruner: proctest.Build(t, modulePrefix+"cmd/outbox-pruner")}
 }
 
-func forEachRelease(t *testing.T, test func(*testing.T, release.Version)) {
-	forEachReleaseSince(t, release.First, test)
-}
-
 func forEachReleaseSince(t *testing.T, oldest release.Version, test func(*testing.T, release.Version)) {
-	forEachReleaseBetween(t, oldest, release.All[len(release.All)-1], test)
+	forEachReleaseBetween(t, oldest, release.Previous, test)
 }
 
 // forEachReleaseBetween is for a scenario to which the later releases add nothing. The test says why.
@@ -244,23 +240,18 @@ func (d *deployment) requireSlots(t *testing.T, want ...string) {
 
 const currentSource = "../.."
 
-// releases are those with which a test's deployment files worked.
-type releases []release.Version
-
-// forReleasesAndCurrent runs a test with the deployment files and programs of each release, and with the current ones.
-func forReleasesAndCurrent(t *testing.T, name string, versions releases, test func(t *testing.T, source string, version programs)) {
-	for _, version := range versions {
-		t.Run(name+"/"+string(version), func(t *testing.T) {
-			t.Parallel()
-			test(t, release.Source(t, version), released(t, version))
-		})
-	}
+// forReleaseAndCurrent runs a test with the deployment files and programs of a release, and with the current ones.
+func forReleaseAndCurrent(t *testing.T, name string, version release.Version, test func(t *testing.T, source string, version programs)) {
+	t.Run(name+"/"+string(version), func(t *testing.T) {
+		t.Parallel()
+		test(t, release.Source(t, version), released(t, version))
+	})
 	t.Run(name+"/current", func(t *testing.T) {
 		t.Parallel()
 		test(t, currentSource, current(t))
 	})
 }
 
-func forReleaseAndCurrent(t *testing.T, name string, version release.Version, test func(t *testing.T, source string, version programs)) {
-	forReleasesAndCurrent(t, name, releases{version}, test)
+func forPreviousAndCurrent(t *testing.T, name string, test func(t *testing.T, source string, version programs)) {
+	forReleaseAndCurrent(t, name, release.Previous, test)
 }

@@ -22,7 +22,7 @@ func upgradeAndRollBack(t *testing.T, test func(t *testing.T, d *deployment, wri
 	})
 	t.Run("rollback", func(t *testing.T) {
 		t.Parallel()
-		test(t, newDeployment(t), current(t), released(t, release.Fifth))
+		test(t, newDeployment(t), current(t), released(t, release.Previous))
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 var (
@@ -37,7 +36,7 @@ func dryRun(t *testing.T, pruner procs.Config) string {
 
 const ownDatabaseURL = "database.url: 'URL', "
 
-// Where releases 3 and 4 read a values file differently, the current chart follows the one that deletes less.
+// Where values can be read in two ways, the chart follows the one that deletes less.
 func TestHelmValuesKeepTheirPrunedTables(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
@@ -46,35 +45,30 @@ func TestHelmValuesKeepTheirPrunedTables(t *testing.T) {
 		CREATE PUBLICATION outbox_relay FOR TABLE outbox, audit WITH (publish = 'insert')`)
 	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot)
 	const both, own = "public.outbox,public.audit", ownDatabaseURL
-	third, fourth, fifth := releases{release.Third, release.Fifth}, releases{release.Fourth, release.Fifth}, releases{release.Fifth}
 	for name, test := range map[string]struct {
-		releases releases
-		relay    string // its table.include.list
-		options  string
-		want     string
-		warned   string // by the current pruner
+		relay   string // its table.include.list
+		options string
+		want    string
+		warned  string
 	}{
-		"a table of the relay only":         {third, both, own, "public.outbox", "public.audit"},
-		"a regular expression":              {third, `public\..*`, own, "public.outbox", "public.audit"},
-		"other tables than the relay's":     {third, "public.audit", own, "public.outbox", "public.audit"},
-		"a null list":                       {third, both, own + "table.include.list: null", "public.outbox", "public.audit"},
-		"an inbox only":                     {third, both, own + "table.include.list: null, inbox.table: public.inbox", "public.inbox", ""},
-		"an inbox too":                      {third, both, own + "inbox.table: public.inbox", "public.inbox public.outbox", "public.audit"},
-		"the default":                       {fourth, "public.outbox", "", "public.outbox", ""},
-		"the relay's other table":           {fourth, "public.audit", "", "public.audit", ""},
-		"an explicit list":                  {fourth, both, "table.include.list: '" + both + "'", "public.audit public.outbox", ""},
-		"a narrower explicit list":          {fourth, both, "table.include.list: public.outbox", "public.outbox", ""},
-		"a conflict with one role":          {fifth, both, "", "public.outbox", "public.audit"},
-		"a conflict with a Java expression": {fifth, `(?!x)public\..*`, "", "public.outbox", "public.audit"},
+		"a table of the relay only":         {both, own, "public.outbox", "public.audit"},
+		"a regular expression":              {`public\..*`, own, "public.outbox", "public.audit"},
+		"other tables than the relay's":     {"public.audit", own, "public.outbox", "public.audit"},
+		"a null list":                       {both, own + "table.include.list: null", "public.outbox", "public.audit"},
+		"an inbox only":                     {both, own + "table.include.list: null, inbox.table: public.inbox", "public.inbox", ""},
+		"an inbox too":                      {both, own + "inbox.table: public.inbox", "public.inbox public.outbox", "public.audit"},
+		"the default":                       {"public.outbox", "", "public.outbox", ""},
+		"the relay's other table":           {"public.audit", "", "public.audit", ""},
+		"an explicit list":                  {both, "table.include.list: '" + both + "'", "public.audit public.outbox", ""},
+		"a narrower explicit list":          {both, "table.include.list: public.outbox", "public.outbox", ""},
+		"a conflict with one role":          {both, "", "public.outbox", "public.audit"},
+		"a conflict with a Java expression": {`(?!x)public\..*`, "", "public.outbox", "public.audit"},
 	} {
-		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, source string, version programs) {
+		forPreviousAndCurrent(t, name, func(t *testing.T, source string, version programs) {
 			pruner := d.chartPruner(t, source, version, test.relay, test.options)
 			out := dryRun(t, pruner)
 			if got := loggedTables(prunedTable, out); got != test.want {
 				t.Errorf("the pruner works on %q, want %q\n%s", got, test.want, out)
-			}
-			if source != currentSource {
-				return
 			}
 			if got := loggedTables(unprunedTable, out); got != test.warned {
 				t.Errorf("the pruner warns about %q, want %q\n%s", got, test.warned, out)
@@ -85,18 +79,8 @@ func TestHelmValuesKeepTheirPrunedTables(t *testing.T) {
 			}
 		})
 	}
-
-	// The image is a value of its own, so the chart can be upgraded before the programs.
-	t.Run("the current chart with the pruner of release 5", func(t *testing.T) {
-		t.Parallel()
-		out := dryRun(t, d.chartPruner(t, currentSource, released(t, release.Fifth), both, ""))
-		if got := loggedTables(prunedTable, out); got != "public.outbox" {
-			t.Errorf("the pruner works on %q\n%s", got, out)
-		}
-	})
 }
 
-// Releases 3 and 5 failed without public.outbox, so such values can only mean what they meant to release 4.
 func TestHelmValuesPruneTheRelaysTablesWithoutTheDefaultOutbox(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
@@ -106,19 +90,18 @@ func TestHelmValuesPruneTheRelaysTablesWithoutTheDefaultOutbox(t *testing.T) {
 	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot)
 	const tenants, pattern, missing = "t1.outbox t2.outbox", `.*\.outbox`, "table public.outbox does not exist"
 	for name, test := range map[string]struct {
-		releases releases
-		relay    string
-		options  string
-		want     string // empty if the pruner must fail
+		relay   string
+		options string
+		want    string // empty if the pruner must fail
 	}{
-		"a pattern":          {releases{release.Fourth}, pattern, "", tenants},
-		"the pruner's URL":   {releases{release.Fourth}, "t1.outbox,t2.outbox", ownDatabaseURL, tenants},
-		"an excluded tenant": {releases{release.Fourth}, pattern, "schema.exclude.list: t2", "t1.outbox"},
+		"a pattern":          {pattern, "", tenants},
+		"the pruner's URL":   {"t1.outbox,t2.outbox", ownDatabaseURL, tenants},
+		"an excluded tenant": {pattern, "schema.exclude.list: t2", "t1.outbox"},
 		// Here the table has been dropped or renamed, which must not expose others to deletion.
-		"the user's own list":    {releases{release.Fifth}, pattern, "table.include.list: public.outbox", ""},
-		"the relay names it too": {releases{release.Fifth}, "public.outbox,t1.outbox", "", ""},
+		"the user's own list":    {pattern, "table.include.list: public.outbox", ""},
+		"the relay names it too": {"public.outbox,t1.outbox", "", ""},
 	} {
-		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, source string, version programs) {
+		forPreviousAndCurrent(t, name, func(t *testing.T, source string, version programs) {
 			out := dryRun(t, d.chartPruner(t, source, version, test.relay, test.options))
 			if got := loggedTables(prunedTable, out); got != test.want || strings.Contains(out, missing) != (test.want == "") {
 				t.Errorf("the pruner works on %q, want %q\n%s", got, test.want, out)

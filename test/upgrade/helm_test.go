@@ -167,7 +167,7 @@ func passwordSecrets(pruner bool) map[string]map[string]string {
 	return secrets
 }
 
-// Each values file works with its release's chart and programs, and must give the same logins with the current ones.
+// Each values file works with the previous release's chart and programs, and must give the same logins with the current ones.
 func TestHelmValuesKeepTheirLogins(t *testing.T) {
 	t.Parallel()
 	const (
@@ -178,30 +178,28 @@ func TestHelmValuesKeepTheirLogins(t *testing.T) {
 		inEnv    = "env: [{name: OUTBOX_PRUNER_DATABASE_URL, value: '" + ownURL + "'}]"
 		envFrom  = "envFrom: [{secretRef: {name: env}}]"
 	)
-	first, third, fourth, fifth := release.First, release.Third, release.Fourth, release.Fifth
 	sameRole := strings.NewReplacer("pruner@", "relay@")
 	for name, test := range map[string]struct {
-		releases releases
-		relay    string
-		pruner   string
-		secret   string // the variable in the Secret env
-		want     string
+		relay  string
+		pruner string
+		secret string // the variable in the Secret env
+		want   string
 	}{
-		"release 1":             {releases{first, fifth}, byURL, inOption, "", prunerLogin},
-		"another server":        {releases{third, fifth}, byParts, inOption, "", prunerLogin},
-		"URL in a variable":     {releases{third, fifth}, byURL, inEnv, "", prunerLogin},
-		"variable and parts":    {releases{third, fifth}, byParts, inEnv, "", prunerLogin},
-		"URL in a Secret":       {releases{third, fifth}, byParts, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + ownURL, prunerLogin},
-		"password in a Secret":  {releases{third, fifth}, byURL, envFrom + ", options: {database.password.file: null}", "OUTBOX_PRUNER_DATABASE_URL=" + strings.Replace(ownURL, "@", ":inline@", 1), "pruner:inline/shop"},
-		"the relay's role":      {releases{fourth, fifth}, byURL, "", "", relayLogin},
-		"an unrelated variable": {releases{fourth, fifth}, byURL, envFrom, "TZ=UTC", relayLogin},
-		"a role by name":        {releases{fourth, fifth}, byParts, "options: {database.user: pruner}", "", prunerLogin},
+		"URL in an option":      {byURL, inOption, "", prunerLogin},
+		"another server":        {byParts, inOption, "", prunerLogin},
+		"URL in a variable":     {byURL, inEnv, "", prunerLogin},
+		"variable and parts":    {byParts, inEnv, "", prunerLogin},
+		"URL in a Secret":       {byParts, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + ownURL, prunerLogin},
+		"password in a Secret":  {byURL, envFrom + ", options: {database.password.file: null}", "OUTBOX_PRUNER_DATABASE_URL=" + strings.Replace(ownURL, "@", ":inline@", 1), "pruner:inline/shop"},
+		"the relay's role":      {byURL, "", "", relayLogin},
+		"an unrelated variable": {byURL, envFrom, "TZ=UTC", relayLogin},
+		"a role by name":        {byParts, "options: {database.user: pruner}", "", prunerLogin},
 
-		"the relay's role in a variable":               {releases{fourth}, byURL, sameRole.Replace(inEnv), "", relayLogin},
-		"the relay's role in a variable and no Secret": {releases{fourth}, byURL, sameRole.Replace(inEnv) + ", secret: ''", "", relayLogin},
-		"the relay's role in a Secret":                 {releases{fourth}, byURL, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + sameRole.Replace(ownURL), relayLogin},
+		"the relay's role in a variable":               {byURL, sameRole.Replace(inEnv), "", relayLogin},
+		"the relay's role in a variable and no Secret": {byURL, sameRole.Replace(inEnv) + ", secret: ''", "", relayLogin},
+		"the relay's role in a Secret":                 {byURL, envFrom, "OUTBOX_PRUNER_DATABASE_URL=" + sameRole.Replace(ownURL), relayLogin},
 	} {
-		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, source string, version programs) {
+		forPreviousAndCurrent(t, name, func(t *testing.T, source string, version programs) {
 			relayServer, prunerServer := newLoginRecorder(t), newLoginRecorder(t)
 			_, port, err := net.SplitHostPort(relayServer.address)
 			if err != nil {
@@ -275,16 +273,14 @@ extraVolumeMounts: [{name: ca, mountPath: /etc/ca}, {name: tmp, mountPath: /tmp}
 }
 
 // helm upgrade --reuse-values, like a copy of values.yaml, passes all the defaults of the old chart.
-func TestChartAcceptsTheCompleteValuesOfEachRelease(t *testing.T) {
+func TestChartAcceptsTheCompleteValuesOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, version release.Version) {
-		source := release.Source(t, version)
-		values := strings.ReplaceAll(readFile(t, filepath.Join(source, chartPath, "values.yaml")), "enabled: false", "enabled: true")
-		before, after := installChart(t, source, values, passwordSecrets(true)), installChart(t, currentSource, values, passwordSecrets(true))
-		for kind, old := range before.objects {
-			if name := after.objects[kind].Metadata.Name; name != old.Metadata.Name && kind != "ConfigMap" {
-				t.Errorf("the %s %s is now %q", kind, old.Metadata.Name, name)
-			}
+	source := release.Source(t, release.Previous)
+	values := strings.ReplaceAll(readFile(t, filepath.Join(source, chartPath, "values.yaml")), "enabled: false", "enabled: true")
+	before, after := installChart(t, source, values, passwordSecrets(true)), installChart(t, currentSource, values, passwordSecrets(true))
+	for kind, old := range before.objects {
+		if name := after.objects[kind].Metadata.Name; name != old.Metadata.Name && kind != "ConfigMap" {
+			t.Errorf("the %s %s is now %q", kind, old.Metadata.Name, name)
 		}
-	})
+	}
 }

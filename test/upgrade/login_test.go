@@ -13,7 +13,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 // loginRecorder asks each client for its password, as PostgreSQL does, and then disconnects.
@@ -133,21 +132,20 @@ func TestPrunerURLKeepsTheSharedLogin(t *testing.T) {
 	t.Parallel()
 	const url = "postgres://relay@SERVER/shop"
 	for name, test := range map[string]struct {
-		releases releases
 		lines    string
 		variable string
 		flag     string
 		want     string
 	}{
-		"password and variable": {releases{release.Fourth}, "database.sslmode=disable", url, "", relayLogin},
-		"password and flag":     {releases{release.Fourth}, "database.sslmode=disable", "", url, relayLogin},
-		"password and prefix":   {nil, "pruner.database.url=" + url, "", "", relayLogin},
-		"TLS and variable":      {releases{release.Fourth}, "database.sslmode=verify-full", url, "", ""},
-		"TLS and flag":          {releases{release.Fourth}, "database.sslmode=require", "", url, ""},
-		"TLS and prefix":        {releases{release.Fourth}, "database.sslmode=verify-full\npruner.database.url=" + url, "", "", ""},
-		"its own TLS mode":      {releases{release.Fifth}, "database.sslmode=verify-full", "postgres://pruner:own@SERVER/shop?sslmode=disable", "", "pruner:own/shop"},
+		"password and variable": {"database.sslmode=disable", url, "", relayLogin},
+		"password and flag":     {"database.sslmode=disable", "", url, relayLogin},
+		"password and prefix":   {"pruner.database.url=" + url, "", "", relayLogin},
+		"TLS and variable":      {"database.sslmode=verify-full", url, "", ""},
+		"TLS and flag":          {"database.sslmode=require", "", url, ""},
+		"TLS and prefix":        {"database.sslmode=verify-full\npruner.database.url=" + url, "", "", ""},
+		"its own TLS mode":      {"database.sslmode=verify-full", "postgres://pruner:own@SERVER/shop?sslmode=disable", "", "pruner:own/shop"},
 	} {
-		forReleasesAndCurrent(t, name, test.releases, func(t *testing.T, _ string, version programs) {
+		forPreviousAndCurrent(t, name, func(t *testing.T, _ string, version programs) {
 			relayServer := newLoginRecorder(t)
 			h := newHost(t, map[string]string{
 				"outbox.conf":       strings.ReplaceAll(sharedConf, "SERVER", relayServer.address) + test.lines,

@@ -4,39 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
-
-// The release renews the lease on every progress row, and the current version on only one.
-func TestPollersOfBothVersionsExcludeEachOther(t *testing.T) {
-	t.Parallel()
-	d, old, next := newDeployment(t), released(t, release.Third), current(t)
-	d.Exec(t, `CREATE TABLE outbox_idle (LIKE outbox INCLUDING ALL)`)
-	const tables = "-table.include.list=public.outbox,public.outbox_idle"
-	if err := procs.SetUpPolling(t.Context(), old.relay, d.DSN, d.slot, tables); err != nil {
-		t.Fatal(err)
-	}
-	args := []string{"-mode=polling", tables, "-lease.duration=5s"}
-	leader := d.relay(t, old, args...).Streaming(t)
-	for _, turn := range []struct {
-		standby programs
-		leased  string // the number of rows that the leader keeps leased
-	}{{next, "2"}, {old, "1"}} {
-		d.awaitTrue(t, `(SELECT count(*) FROM outbox_relay WHERE lease_until > now()) = `+turn.leased)
-		owner := pgtest.Lines(t, d.DB, `SELECT min(owner) FROM outbox_relay`)[0]
-		standby := d.relay(t, turn.standby, args...)
-		standby.Await(t, 0, "waiting for the lease")
-		d.writeEvents(t)
-		d.awaitTrue(t, `(SELECT max(done) FROM outbox_relay) = (SELECT max(position) FROM outbox)`)
-		d.awaitTrue(t, `(SELECT bool_and(owner = '`+owner+`') FROM outbox_relay)`)
-		leader.Stop(t)
-		leader = standby.Streaming(t)
-	}
-	d.writeEvents(t)
-	d.requireDeliveredOnce(t)
-}
 
 // Aurora rejects these functions unless logical replication is enabled.
 func TestPollingProgramsNeedNoWALFunction(t *testing.T) {

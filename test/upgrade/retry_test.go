@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
-	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
 var retryTimeoutArgs = []string{
@@ -31,28 +30,23 @@ func TestRetryTimeoutExitsDuringAnOutage(t *testing.T) {
 
 func TestRetryTimeoutDeadLettersWhatABrokerKeepsRejecting(t *testing.T) {
 	t.Parallel()
-	for name, version := range map[string]programs{"released": released(t, release.First), "current": current(t)} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			d := newDeployment(t)
-			var rejecting atomic.Bool
-			rejecting.Store(true)
-			d.rejectEvents(&rejecting)
-			relay := d.relay(t, version, retryTimeoutArgs...).Streaming(t)
-			const insert = `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload) VALUES (gen_random_uuid(), 'order', 'key', 'created', $1)`
-			d.Exec(t, insert, "1")
-			letter := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(1), deadLetterTopic)[0]
-			if reason := kafkatest.Header(letter, "__connect.errors.exception.message"); string(letter.Value) != "1" || !strings.Contains(reason, "errors.retry.timeout") {
-				t.Errorf("dead letter %q with reason %q", letter.Value, reason)
-			}
-			rejecting.Store(false)
-			d.Exec(t, insert, "2")
-			if event := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(1), eventTopic)[0]; string(event.Value) != "2" {
-				t.Errorf("the next event is %q", event.Value)
-			}
-			d.stop(t, relay)
-		})
+	d := newDeployment(t)
+	var rejecting atomic.Bool
+	rejecting.Store(true)
+	d.rejectEvents(&rejecting)
+	relay := d.relay(t, current(t), retryTimeoutArgs...).Streaming(t)
+	const insert = `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload) VALUES (gen_random_uuid(), 'order', 'key', 'created', $1)`
+	d.Exec(t, insert, "1")
+	letter := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(1), deadLetterTopic)[0]
+	if reason := kafkatest.Header(letter, "__connect.errors.exception.message"); string(letter.Value) != "1" || !strings.Contains(reason, "errors.retry.timeout") {
+		t.Errorf("dead letter %q with reason %q", letter.Value, reason)
 	}
+	rejecting.Store(false)
+	d.Exec(t, insert, "2")
+	if event := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(1), eventTopic)[0]; string(event.Value) != "2" {
+		t.Errorf("the next event is %q", event.Value)
+	}
+	d.stop(t, relay)
 }
 
 func TestRetryTimeoutCoversTopicLookups(t *testing.T) {

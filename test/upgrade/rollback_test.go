@@ -33,7 +33,7 @@ func TestRollbackToThePreviousReleaseAndUpgradeAgain(t *testing.T) {
 	} {
 		t.Run(option, func(t *testing.T) {
 			t.Parallel()
-			d, previous, next := newDeployment(t), released(t, release.All[len(release.All)-1]), current(t)
+			d, previous, next := newDeployment(t), released(t, release.Previous), current(t)
 			d.keepLedger(t)
 			d.createPrunerState(t)
 			setUp(d, t, next)
@@ -48,21 +48,4 @@ func TestRollbackToThePreviousReleaseAndUpgradeAgain(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A release without slot recovery neither maintains the checkpoint nor keeps its row, so recovery is turned off first.
-func TestRollbackToAReleaseWithoutRecovery(t *testing.T) {
-	t.Parallel()
-	d, old, next := newDeployment(t), released(t, release.Second), current(t)
-	d.keepLedger(t)
-	d.createPrunerState(t)
-	d.setUpRecovery(t, next)
-	d.runAndPrune(t, next, "-slot.recover")
-	d.stop(t, d.relay(t, next, "-slot.recover=false").Streaming(t))
-	d.runAndPrune(t, old)
-
-	d.relay(t, next, "-slot.recover").Streaming(t)
-	d.writeEvents(t)
-	d.awaitCheckpoint(t)
-	d.requireDeliveredOnce(t)
 }

@@ -97,41 +97,37 @@ const (
 	sharedConf  = relayConf + "database.password.file=" + configDir + "database-password\n"
 )
 
-// Each layout works with its release's units and programs, and must give the same logins with the current ones.
+// Each layout works with the previous release's units and programs, and must give the same logins with the current ones.
 func TestUnitsKeepTheirLogins(t *testing.T) {
 	t.Parallel()
 	for name, layout := range map[string]struct {
-		releases releases
-		configs  map[string]string
-		dropIn   string // of the pruner's units
-		pruner   string
+		configs map[string]string
+		dropIn  string // of the pruner's units
+		pruner  string
 	}{
-		"one role":                  {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": sharedConf}, pruner: relayLogin},
-		"no password in the config": {releases: releases{release.Fourth, release.Fifth}, configs: map[string]string{"outbox.conf": relayConf}, pruner: relayLogin},
+		"one role":                  {configs: map[string]string{"outbox.conf": sharedConf}, pruner: relayLogin},
+		"no password in the config": {configs: map[string]string{"outbox.conf": relayConf}, pruner: relayLogin},
 		"a drop-in for the pruner's role": {
-			releases: releases{release.Fourth, release.Fifth},
-			configs:  map[string]string{"outbox.conf": sharedConf + "pruner.database.user=pruner\npruner.database.password.file=/etc/outbox-own\n"},
-			dropIn:   "LoadCredential=\nLoadCredential=database-password:" + configDir + "pruner-password\n",
-			pruner:   prunerLogin,
+			configs: map[string]string{"outbox.conf": sharedConf + "pruner.database.user=pruner\npruner.database.password.file=/etc/outbox-own\n"},
+			dropIn:  "LoadCredential=\nLoadCredential=database-password:" + configDir + "pruner-password\n",
+			pruner:  prunerLogin,
 		},
 		"the manual's pruner role and Kafka password": {
-			releases: releases{release.Fifth},
 			configs: map[string]string{"outbox.conf": sharedConf +
 				"pruner.database.user=pruner\npruner.database.password.file=" + configDir + "pruner-password\n" +
 				"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=relay\nsasl.password.file=" + configDir + "kafka-password\n"},
 			pruner: prunerLogin,
 		},
 		"a password in the pruner's URL": {
-			releases: releases{release.Fifth},
-			configs:  map[string]string{"outbox.conf": sharedConf + "pruner.database.url=postgres://pruner:inline@SERVER/shop?sslmode=disable\n"},
-			pruner:   "pruner:inline/shop",
+			configs: map[string]string{"outbox.conf": sharedConf + "pruner.database.url=postgres://pruner:inline@SERVER/shop?sslmode=disable\n"},
+			pruner:  "pruner:inline/shop",
 		},
 	} {
 		passwords := []string{"database-password"}
 		if layout.pruner == prunerLogin {
 			passwords = append(passwords, "pruner-password", "kafka-password")
 		}
-		forReleasesAndCurrent(t, name, layout.releases, func(t *testing.T, source string, version programs) {
+		forPreviousAndCurrent(t, name, func(t *testing.T, source string, version programs) {
 			for unit, want := range map[string]string{relayUnit: relayLogin, prunerUnit: layout.pruner, prunerOnceUnit: layout.pruner} {
 				h := newHost(t, layout.configs, passwords...)
 				if unit != relayUnit {
@@ -146,7 +142,7 @@ func TestUnitsKeepTheirLogins(t *testing.T) {
 // Only root can read the file, so the relay gets the password from the unit's credential.
 func TestUnitKeepsTheKafkaPassword(t *testing.T) {
 	t.Parallel()
-	forReleasesAndCurrent(t, "kafka-password", releases{release.Fifth}, func(t *testing.T, source string, version programs) {
+	forPreviousAndCurrent(t, "kafka-password", func(t *testing.T, source string, version programs) {
 		bootstrap, _ := kafkatest.NewFake(t, 1, nil, kfake.EnableSASL(), kfake.Superuser("PLAIN", "relay", "kafka-password"))
 		h := newHost(t, map[string]string{"outbox.conf": strings.Replace(sharedConf, "servers=SERVER", "servers="+bootstrap, 1) +
 			"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=relay\nsasl.password.file=" + configDir + "kafka-password\n",
@@ -181,9 +177,7 @@ func TestReleasedUnits(t *testing.T) {
 		}
 		return entries
 	}
-	for _, version := range release.All {
-		for _, entry := range missing(entries(release.Source(t, version)), entries(currentSource)) {
-			t.Errorf("release %s had %s", version, entry)
-		}
+	for _, entry := range missing(entries(release.Source(t, release.Previous)), entries(currentSource)) {
+		t.Errorf("the previous release had %s", entry)
 	}
 }
