@@ -111,7 +111,7 @@ func TestPeerLoginGetsNoPassword(t *testing.T) {
 	}
 }
 
-func TestUpgradePageRemovesThePasswordOfAPeerLogin(t *testing.T) {
+func TestManualRemovesThePasswordOfAPeerLogin(t *testing.T) {
 	t.Parallel()
 	const placeholder = "unused"
 	h := newPeerHost(t)
@@ -119,7 +119,7 @@ func TestUpgradePageRemovesThePasswordOfAPeerLogin(t *testing.T) {
 	if h.setUp(); !h.roleHasPassword() {
 		t.Fatal("the placeholder did not become the role's password")
 	}
-	h.db.Exec(t, advised(t, "docs/upgrading-older-releases.md", "use peer or certificate authentication[^|]*\\| Run `([^`]+)`"))
+	h.db.Exec(t, advised(t, "deploy/README.md", "has got one, run `([^`]+)`"))
 	if h.setUp(); h.roleHasPassword() {
 		t.Error("the role has a password after the repair and another -setup")
 	}

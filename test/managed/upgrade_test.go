@@ -1,8 +1,6 @@
 package managed_test
 
 import (
-	"os"
-	"regexp"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
@@ -12,20 +10,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
-var auroraStep = regexp.MustCompile("(?m)^\\| stream from Aurora .*?`(UPDATE [^`]+)`.*?`(-slot.recover=false)`")
-
 // These builds confirmed the slot on Aurora, but never stored a checkpoint.
 func TestUpgradeOnAurora(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/upgrading-older-releases.md")
-	step := auroraStep.FindStringSubmatch(string(page))
-	if step == nil {
-		t.Fatalf("the upgrade page has no step for Aurora: %v", err)
-	}
-	for name, test := range map[string]struct{ followsPage, cleansUp bool }{
-		"by the page":                  {followsPage: true},
-		"without the step":             {},
-		"without the step, cleaned up": {cleansUp: true}, // a recovery from the first start is impossible then
+	for name, test := range map[string]struct{ cleansUp bool }{
+		"rows kept":  {},
+		"cleaned up": {cleansUp: true}, // a recovery from the first start is impossible then
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -41,16 +31,10 @@ func TestUpgradeOnAurora(t *testing.T) {
 			}
 			d.StartWriting()
 			d.MustShell("outbox-relay -config outbox.conf -check")
-			if test.followsPage {
-				d.Exec(step[1])
-				once := d.Relay(step[2]).Streaming(t)
-				d.AwaitDelivery()
-				once.Stop(t)
-			}
 
 			relay := d.Relay().Streaming(t)
 			d.Await(`SELECT mode = 'replication' AND done > 0 AND checkpoint_at IS NOT NULL FROM outbox_relay`)
-			if report := d.RequireDelivered(); test.followsPage || test.cleansUp {
+			if report := d.RequireDelivered(); test.cleansUp {
 				if err := report.ExactlyOnce(); err != nil {
 					t.Error(err)
 				}

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -24,27 +23,7 @@ func TestReleasedGoAPI(t *testing.T) {
 	need.FullSuite(t, "a build of all packages")
 	checkSurface(t, "go-api",
 		func(version release.Version) []string { return exportedAPI(t, release.Source(t, version)) },
-		func([]string) []string { return append(exportedAPI(t, "../.."), supersededAPI(t)...) })
-}
-
-// supersededAPI returns the entries of the first release that conflict with the second, as far as the upgrade page
-// lists them. Nothing that the second release has can be excused this way.
-func supersededAPI(t *testing.T) (entries []string) {
-	t.Helper()
-	var listed []string
-	_, section, _ := strings.Cut(readFile(t, "../../docs/upgrading-older-releases.md"), "\n### Removed Go identifiers")
-	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*?) \\|").FindAllStringSubmatch(section, -1) {
-		for name := range strings.SplitSeq(row[2], ", ") {
-			listed = append(listed, row[1]+"."+strings.Trim(name, "`"))
-		}
-	}
-	for _, entry := range readEntries(t, filepath.Join("testdata", "go-api-only-release-1.txt")) {
-		name, _, _ := strings.Cut(entry, ":")
-		if parent := name[:strings.LastIndex(name, ".")]; slices.Contains(listed, name) || slices.Contains(listed, parent) {
-			entries = append(entries, entry)
-		}
-	}
-	return entries
+		func([]string) []string { return exportedAPI(t, "../..") })
 }
 
 // exportedAPI lists the exported Go API of a source tree. Each line is one fact that a program may depend on, in the
