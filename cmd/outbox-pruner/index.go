@@ -14,7 +14,7 @@ import (
 //go:embed index.html
 var indexPage string
 
-// index lists the endpoints for browsers. Other clients get the status, which they used to be redirected to.
+// index lists the endpoints for browsers. Other clients get the status.
 func index(pruner *prune.Pruner) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.Header.Get("Accept"), "text/html") {

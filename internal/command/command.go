@@ -43,7 +43,6 @@ func Run(ctx context.Context, p daemon.Process, version string, serve func(conte
 }
 
 // warnOfRepeatedSkipID tells a user who expects each -skip.id to add an id that only the last one counts.
-// Adding them would make an existing command line skip events that it used to deliver.
 func warnOfRepeatedSkipID(s *settings.Settings, p daemon.Process) {
 	const name = "skip.id"
 	words, _ := s.Set.Reprint(p.Args, func(option string) bool { return option != name })

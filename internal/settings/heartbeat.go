@@ -40,7 +40,7 @@ func (h *heartbeatSettings) declare(g *options.Group) {
 }
 
 // checkHeartbeat needs the converters that checkRouter completes. Unusable heartbeat settings are an error, except in a
-// Debezium configuration: an earlier release ignored them there, and such a deployment must still start.
+// Debezium configuration: the relay needs no heartbeats, so they must not keep a connector's file from working.
 func (s *Settings) checkHeartbeat(set *options.Set) error {
 	h := &s.heartbeat
 	var errs []error

@@ -37,7 +37,7 @@ func (s *Settings) declareSlot(g *options.Group) {
 	g.Bool(&r.CreateSlot, "slot.create", false, "create the slot if it is missing; use only on the first run, because a new slot does not contain earlier events")
 	g.Duration(&r.CreateTimeout, "slot.create.timeout", 90*time.Second, "how long creating the slot may wait for running transactions", options.AtLeast(time.Second))
 	g.Bool(&s.Relay.DropSlotOnStop, "slot.drop.on.stop", false, "for tests: drop the slot after a graceful shutdown and recreate it at startup; events in between are lost")
-	// Earlier releases created publications with quotes or a comment in the name, and their slots depend on them.
+	// A publication may have quotes or a comment in its name, and its slot cannot be read through another one.
 	g.String(&r.Publication, "publication.name", sharedfile.DefaultPublication, "`publication` that publishes inserts into the outbox table", options.VerbatimName())
 	options.Parsed(g, &r.Autocreate, "publication.autocreate.mode", string(start.Filtered),
 		"how to create a missing publication: filtered includes the outbox tables, all_tables every table, no_tables none; disabled does not create it",

@@ -9,7 +9,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 )
 
-// The types in this file are the released formats of /status/events.
+// The types in this file are the formats of /status/events.
 
 type wordsEvent struct {
 	Words

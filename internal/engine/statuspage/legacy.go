@@ -6,7 +6,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 )
 
-// legacyFields repeat parts of the status under the names that earlier releases used.
+// legacyFields repeat parts of the status under the aliases that docs/metrics.md lists.
 type legacyFields struct {
 	KafkaConnected bool            `json:"kafka_connected"`
 	KafkaError     string          `json:"kafka_error,omitempty"`

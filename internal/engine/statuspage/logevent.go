@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// logEvent is the released format of the log in /status/events.
+// logEvent is the format of the log in /status/events.
 type logEvent struct {
 	Lines []logLine `json:"lines"`
 	Total int       `json:"total"`

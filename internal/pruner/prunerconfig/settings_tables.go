@@ -107,7 +107,7 @@ func (s *Settings) completeTables(set *options.Set) error {
 }
 
 // assumedOutbox is the value that the Helm chart gives pruner.table.include.list if its user has listed no tables. The trailing
-// comma tells it from a list that the user wrote, which is never widened. Earlier pruners ignore the comma, so they run with that chart too.
+// comma tells it from a list that the user wrote, which is never widened.
 const assumedOutbox = "public.outbox,"
 
 // fallbackTables returns the relay's tables if the pruner's own were only assumed, and otherwise nil.

@@ -1,7 +1,6 @@
 # The keys of values.yaml, which a template cannot read. The chart's notes report any other key.
 #
-# An earlier chart ignored the keys that have a map or a list here, so a values file may use them for something else.
-# A value of another kind is therefore reported and replaced by the one below. The kind of a null key is not checked.
+# Where a key has a map or a list here, a value of another kind is reported and replaced by it. The kind of a null key is not checked.
 image: { repository: null, tag: null, pullPolicy: null }
 imagePullSecrets: null
 replicas: null

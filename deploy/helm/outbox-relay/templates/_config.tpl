@@ -56,8 +56,7 @@
 {{- end }}
 
 {{- /*
-Without a table list in pruner.options, earlier charts pruned either public.outbox or the relay's tables. A values file
-does not say which chart it was written for, so the relay's list applies only where the first reading cannot work: the
+Without a table list in pruner.options, the chart deletes as little as it can. So the relay's list applies only if the
 pruner uses the relay's database, and the relay does not read public.outbox. Whether that table exists is known only
 to the pruner. A trailing comma tells it that the table was assumed, so that it can fall back to the relay's list.
 */ -}}

@@ -1,6 +1,6 @@
 {{- /*
 Copies .values to .checked, and describes each mistake in .warnings. .known is the matching part of
-files/known-values.yml. No mistake is an error, because the values may have worked with an earlier chart.
+files/known-values.yml. No mistake is an error.
 */ -}}
 {{- define "outbox-relay.checkValues" -}}
 {{- range $key, $value := .values }}
