@@ -18,10 +18,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// PinSQL returns a statement that pins the relay's session settings, and more, for the
-// current transaction. It works through a pooler and skips settings unknown to the server.
-func PinSQL(more map[string]string) string { return pgsession.LocalSQL(more) }
-
 // EachRow runs a query and calls do for each row that was scanned into dst.
 func EachRow(ctx context.Context, conn *pgx.Conn, dst []any, do func() error, sql string, args ...any) error {
 	rows, err := conn.Query(ctx, sql, args...)

@@ -51,9 +51,6 @@ type Security struct {
 	// (ssl.truststore.password, ssl.keystore.password). They may be nil.
 	SSLTruststorePassword, SSLKeystorePassword func() (string, error)
 
-	// Deprecated: These have no effect. The type of a store is detected from its content.
-	SSLTruststoreType, SSLKeystoreType string
-
 	token *sharedToken // nil unless the mechanism is OAUTHBEARER
 }
 

@@ -26,8 +26,7 @@ type Config struct {
 	// User gives user:password (basic.auth.user.info), and Token a token
 	// (bearer.auth.token), at each request; nil for none. A URL may hold a user, too.
 	User, Token func() (string, error)
-	TLS         *tls.Config // nil for the system's authorities
-	// LoadTLS replaces TLS if it is set. It is called periodically and after a failure,
+	// LoadTLS is nil for the system's authorities. It is called periodically and after a failure,
 	// so that certificates can be rotated.
 	LoadTLS func() (*tls.Config, error)
 	// Prepare, if set, is called for each request to add headers.

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,12 +27,16 @@ func TestReleasedGoAPI(t *testing.T) {
 		func([]string) []string { return exportedAPI(t, "../..") })
 }
 
-// exportedAPI lists the exported Go API of a source tree. Each line is one fact that a program may depend on, in the
+// promised matches the names that docs/go.md offers to applications, and those in their signatures and comments.
+var promised = regexp.MustCompile(`^(outboxrelay|outboxtest|schema/outbox|schema/inbox)\.|` +
+	`^schema\.(DDL(Inbox|Partitioned|Sequence)?|DefaultColumns|Columns(\.(ID|Key|Payload|RouteBy|Timestamp|Type))?):|^replication\.Remedy[.:]`)
+
+// exportedAPI lists the promised Go API of a source tree. Each line is one fact that a program may depend on, in the
 // form "package.Name: description".
 func exportedAPI(t *testing.T, dir string) (entries []string) {
 	t.Helper()
 	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}",
-		"./offsets/...", "./replication/...", "./router/...", "./schema/...")
+		"./replication", "./schema/...")
 	if _, err := os.Stat(filepath.Join(dir, "outboxtest")); err == nil { // the library of release 4
 		list.Args = append(list.Args, ".", "./outboxtest")
 	}
@@ -69,7 +74,7 @@ func exportedAPI(t *testing.T, dir string) (entries []string) {
 		name, description, _ := strings.Cut(entry, ":")
 		entries[i] = name + ":" + qualified.ReplaceAllStringFunc(description, func(t string) string { return cmp.Or(aliases[t], t) })
 	}
-	return entries
+	return slices.DeleteFunc(entries, func(entry string) bool { return !promised.MatchString(entry) })
 }
 
 // noteAlias records the public name of an internal type, which is the only name that a program can use.

@@ -16,7 +16,7 @@ func (h *Handler) warnAboutUnexpanded(reason schema.Unexpanded) {
 		return
 	}
 	h.loggedUnexpanded = append(h.loggedUnexpanded, reason)
-	h.cfg.Log.Warn().Stringer("reason", reason).Str("topic", h.record.Topic).Str("id", h.loggedID()).
+	h.cfg.Log.Warn().Str("reason", string(reason)).Str("topic", h.record.Topic).Str("id", h.loggedID()).
 		Msg("payload cannot be expanded: " + h.cfg.explainUnexpanded(reason) +
 			". Further events with this reason are only counted, in outbox_relay_unexpanded_payloads_total")
 }
