@@ -119,9 +119,7 @@ func parseSource(t *testing.T, name string) source {
 }
 
 func TestImportsPointOneWay(t *testing.T) {
-	// These files keep released names of package polling working.
-	wrappers := []string{"replication/polling/checkpoint.go", "replication/polling/renumber.go"}
-	aboveReplication := []string{"internal/progress/checkpoint", "internal/kafka/receipt", "internal/verify"}
+	aboveReplication := []string{"internal/progress/checkpoint", "internal/verify"}
 	for _, s := range readSources(t) {
 		from, fromEntry := layerOf(s.dir())
 		if from < 0 {
@@ -131,7 +129,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			if to, toEntry := layerOf(imported); to <= from && toEntry != fromEntry {
 				t.Errorf("%s imports %s, which is not in a later layer", s.path, imported)
 			}
-			if strings.HasPrefix(s.path, "replication/") && slices.Contains(aboveReplication, imported) && !slices.Contains(wrappers, s.path) {
+			if strings.HasPrefix(s.path, "replication/") && slices.Contains(aboveReplication, imported) {
 				t.Errorf("%s imports %s, which builds on replication", s.path, imported)
 			}
 		}

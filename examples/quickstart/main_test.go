@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
@@ -43,7 +43,7 @@ func TestQuickstart(t *testing.T) {
 	for _, eventType := range []string{"OrderPlaced", "OrderExtended", "OrderShipped"} {
 		records += `outbox\.event\.order +1 +[0-9a-f-]{36} +` + eventType + ` +[\d.]+ ms +\{.*\}\n`
 	}
-	for _, mode := range []polling.Mode{polling.Streams, polling.Polls} {
+	for _, mode := range []progress.Mode{progress.Streams, progress.Polls} {
 		t.Run(string(mode), func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context()) // no timeout, which would include the build
 			defer cancel()
@@ -55,7 +55,7 @@ func TestQuickstart(t *testing.T) {
 			if strings.Contains(text, "\nwarning ") {
 				t.Errorf("the demo begins with a warning:\n%s", text)
 			}
-			if out.done != nil || !strings.Contains(text, "arrived, each once") || strings.Contains(text, "-slot.recover") != (mode == polling.Streams) {
+			if out.done != nil || !strings.Contains(text, "arrived, each once") || strings.Contains(text, "-slot.recover") != (mode == progress.Streams) {
 				t.Errorf("unexpected output:\n%s", text)
 			}
 		})
@@ -117,7 +117,7 @@ func TestRelayKilled(t *testing.T) {
 			t.Errorf("could not kill the relay, pid %q", found[1])
 		}
 	}}
-	if err := run(t.Context(), out, options{mode: polling.Streams}); !errors.Is(err, errEnded) {
+	if err := run(t.Context(), out, options{mode: progress.Streams}); !errors.Is(err, errEnded) {
 		t.Errorf("got %v, want %v", err, errEnded)
 	}
 }

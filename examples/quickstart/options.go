@@ -6,26 +6,26 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // options are the command line.
 type options struct {
-	mode  polling.Mode
+	mode  progress.Mode
 	once  bool
 	relay string // a prebuilt binary, or "" to build one
 }
 
 // parseOptions prints errors and the help to out.
 func parseOptions(args []string, out io.Writer) (options, error) {
-	o := options{mode: polling.Streams}
+	o := options{mode: progress.Streams}
 	flags := flag.NewFlagSet("quickstart", flag.ContinueOnError)
 	flags.SetOutput(out)
 	flags.BoolVar(&o.once, "once", false, "relay 1,000 events, verify them, print a summary and exit")
 	flags.StringVar(&o.relay, "relay", "", "run this outbox-relay `binary` instead of building one")
 	flags.Func("mode", "`mode` of the relay: replication (default) or polling", func(value string) error {
-		o.mode = polling.Mode(value)
-		if o.mode != polling.Streams && o.mode != polling.Polls {
+		o.mode = progress.Mode(value)
+		if o.mode != progress.Streams && o.mode != progress.Polls {
 			return errors.New("use replication or polling")
 		}
 		return nil

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
@@ -54,7 +54,7 @@ func startRelay(ctx context.Context, out io.Writer, o options, dsn string, broke
 		"-web.listen-address=127.0.0.1:0",
 		"-log.format=json",
 	}
-	if o.mode != polling.Polls {
+	if o.mode != progress.Polls {
 		args = append(args, "-slot.recover")
 	}
 	changes, err := exec.CommandContext(ctx, path, append(args, "-setup")...).CombinedOutput()

@@ -13,7 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -31,7 +31,7 @@ type Settings struct {
 
 	Database postgres.Database
 	Relay    relay.Config
-	Polling  polling.Config
+	Polling  progress.Config
 	Router   router.Options
 	Kafka    kafka.Config
 	brokers  *brokerlist.List // shared by all Kafka clients of the relay

@@ -13,8 +13,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
 )
@@ -24,9 +24,9 @@ func word[T ~string](text string) (T, error) { return T(text), nil }
 
 func (s *Settings) declarePolling(g *options.Group) {
 	p := &s.Polling
-	options.Parsed(g, &s.Relay.Mode, "mode", string(polling.Streams), "replication reads events from the WAL, polling queries the outbox table", word[polling.Mode], options.OneOf(string(polling.Streams), string(polling.Polls)))
-	g.String(&p.Position, "table.field.position", polling.DefaultPosition, "serial or identity `column` that numbers the events; polling mode reads them in this order, and slot recovery uses it to find the undelivered rows")
-	options.Parsed(g, &p.Progress, "progress.table", polling.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", replication.ParseName, options.Identifier())
+	options.Parsed(g, &s.Relay.Mode, "mode", string(progress.Streams), "replication reads events from the WAL, polling queries the outbox table", word[progress.Mode], options.OneOf(string(progress.Streams), string(progress.Polls)))
+	g.String(&p.Position, "table.field.position", progress.DefaultPosition, "serial or identity `column` that numbers the events; polling mode reads them in this order, and slot recovery uses it to find the undelivered rows")
+	options.Parsed(g, &p.Progress, "progress.table", progress.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", replication.ParseName, options.Identifier())
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }
@@ -101,7 +101,7 @@ func (s *Settings) chooseTables(set *options.Set) {
 
 // checkPolling refuses what a table cannot give.
 func (s *Settings) checkPolling() error {
-	if s.Relay.Mode != polling.Polls {
+	if s.Relay.Mode != progress.Polls {
 		return nil
 	}
 	if s.Relay.Replication.Messages.Enabled() {
@@ -116,7 +116,7 @@ func (s *Settings) checkPolling() error {
 }
 
 func (s *Settings) checkDropSlot() error {
-	if s.Relay.DropSlotOnStop && (s.Relay.Mode == polling.Polls || s.Relay.Recover) {
+	if s.Relay.DropSlotOnStop && (s.Relay.Mode == progress.Polls || s.Relay.Recover) {
 		return errors.New("slot.drop.on.stop: it cannot be combined with " + repair.Setting("mode", "polling") + " or " +
 			repair.Option("slot.recover") + "; remove it")
 	}
@@ -137,7 +137,7 @@ func (s *Settings) Connection() start.Config {
 
 // Polls is the configuration of polling. The other mode needs it too, to learn whether the
 // table was polled before.
-func (s *Settings) Polls() *polling.Config {
+func (s *Settings) Polls() *progress.Config {
 	database := s.Connection()
 	config := s.Polling
 	config.Dial, config.Name, config.Tables = database.Dial, database.Slot, &s.Relay.Replication.Tables

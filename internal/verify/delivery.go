@@ -14,7 +14,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -35,12 +34,12 @@ type delivery struct {
 // AwaitDelivery implements Source. It uses a second connection, because the snapshot's is busy and
 // cannot see the progress table change.
 func (d *Database) AwaitDelivery(ctx context.Context) error {
-	mode, err := polling.ModeOf(ctx, *d.cfg.Polling)
+	mode, err := progress.ModeOf(ctx, *d.cfg.Polling)
 	if err != nil {
 		return err
 	}
 	check := d.slotDelivery
-	if mode == polling.Polls {
+	if mode == progress.Polls {
 		check = (&pollingBacklog{Database: d, ranges: map[*sourceTable]positionRange{}}).delivery
 	}
 	return pgsession.WithConn(ctx, d.cfg.Replication.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -47,7 +46,7 @@ func TestCheckRefuses(t *testing.T) {
 			}
 			cfg := config(t, db.DSN, "a")
 			cfg.Position = tt.position
-			_, err := polling.Check(t.Context(), cfg)
+			err := check(t, cfg)
 			if tt.says == "" && err == nil {
 				return
 			}

@@ -20,41 +20,7 @@
 //  6. A batch is sent only if its transaction found the table's definition and numbering unchanged.
 package polling
 
-import (
-	"time"
-
-	"github.com/outbox-relay/outbox-relay/internal/progress"
-)
-
-// Config is what a Source needs to know. The checkpoint shares the type, which has these fields:
-//
-//	// Dial opens an ordinary connection, which may lead through a pooler in transaction mode.
-//	Dial func(context.Context) (*pgx.Conn, error)
-//
-//	Name     string              // slot.name: names the rows of the progress table
-//	Owner    string              // names this process, and no other, to those that wait for its lease
-//	Tables   *replication.Filter // which tables are outbox tables
-//	Progress replication.Name    // progress.table
-//	Position string              // table.field.position
-//
-//	Before    bool                  // snapshot.mode initial: first send the rows from before the setup
-//	Selection replication.Selection // which of those rows
-//
-//	Lease time.Duration // lease.duration: how long the others wait for a relay that is gone
-//	Pause time.Duration // poll.interval.ms: the longest time between two reads of an idle table
-//
-//	Recover      bool           // slot.recover: keep the progress row usable as a checkpoint
-//	EventColumns []string       // the id, key and payload columns, which identify a row; all columns if empty
-//	Log          zerolog.Logger // receives what Reporter has no method for; the zero value discards it
-//
-//	// Only tests change these from zero, which selects the default.
-//	Batch     int           // the rows of one SELECT; 1000
-//	BatchSize int           // the bytes of them that are kept; 2 MiB
-//	Recheck   time.Duration // the time between two checks of the catalog; 10 s
-//
-// Its method Delivered() string returns an SQL condition that holds for a delivered row of an outbox table,
-// and for every row of a table that is not polled.
-type Config = progress.Config
+import "time"
 
 const (
 	// firstPause is the pause after a read that found rows. It batches events that arrive steadily,

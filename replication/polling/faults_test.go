@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -225,7 +226,7 @@ func (r *relay) freeze(ctx context.Context, d time.Duration) {
 }
 
 // run relays until ctx is done, beginning again after each loss.
-func (r *relay) run(ctx context.Context, cfg polling.Config) {
+func (r *relay) run(ctx context.Context, cfg progress.Config) {
 	for ctx.Err() == nil {
 		session, end := context.WithCancel(ctx)
 		r.mu.Lock()
@@ -237,7 +238,7 @@ func (r *relay) run(ctx context.Context, cfg polling.Config) {
 	}
 }
 
-func (r *relay) session(ctx context.Context, cfg polling.Config) {
+func (r *relay) session(ctx context.Context, cfg progress.Config) {
 	source, err := polling.Open(ctx, cfg, newEvents())
 	if err != nil {
 		return

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -112,7 +112,7 @@ func TestHandOverSendsLateRowsFirst(t *testing.T) {
 	<-r.done
 	r.end(t, true)
 	rows(r).want(t, "2", "1")
-	wantMode(t, db, polling.Streams)
+	wantMode(t, db, progress.Streams)
 }
 
 func TestLateRowsOfOneTransactionKeepTheirOrder(t *testing.T) {

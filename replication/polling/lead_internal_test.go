@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // PostgreSQL may start the lease as soon as it is requested, however late its response arrives.
@@ -11,7 +13,7 @@ func TestLeaseCountsFromItsRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const lease = 10 * time.Second
-		s := &Source{cfg: Config{Lease: lease}}
+		s := &Source{cfg: progress.Config{Lease: lease}}
 		requested := time.Now()
 		<-time.After(lease / 2)
 		if s.renewed(requested); !s.Leads() {

@@ -37,7 +37,7 @@ func relayOldRows(t *testing.T, db *pgtest.DB) *running {
 // wantDistrusted checks that the pruner would delete nothing.
 func wantDistrusted(t *testing.T, db *pgtest.DB) {
 	t.Helper()
-	store := progress.Store{Table: polling.DefaultProgress, Relay: "relay", Position: polling.DefaultPosition}
+	store := progress.Store{Table: progress.DefaultProgress, Relay: "relay", Position: progress.DefaultPosition}
 	conn := db.Connect(t)
 	stored, err := store.Load(t.Context(), conn)
 	if err != nil {

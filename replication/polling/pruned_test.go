@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -95,7 +96,7 @@ func TestLateRowsAmongPrunedRowsAreSent(t *testing.T) {
 	r.source.HandOver()
 	<-r.done
 	r.end(t, true)
-	wantMode(t, db, polling.Streams)
+	wantMode(t, db, progress.Streams)
 	if len(rows(r).rows) != 1 {
 		t.Fatalf("%d rows were sent before the switch, want 1", len(rows(r).rows))
 	}
@@ -158,7 +159,7 @@ func TestSwitchFollowsTheSearchForTheRowsThatWereKept(t *testing.T) {
 	r.source.HandOver()
 	<-r.done
 	r.end(t, true)
-	wantMode(t, db, polling.Streams)
+	wantMode(t, db, progress.Streams)
 	if len(rows(r).rows) != 0 {
 		t.Errorf("%d rows were sent again", len(rows(r).rows))
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
@@ -17,7 +18,7 @@ func TestTableThatWasLockedAtTheStartOfARecoveryIsCheckedBeforeItIsPolled(t *tes
 	cfg, holder := config(t, db.DSN, "a"), db.Connect(t)
 	cfg.Recover = true
 	execute(t, holder, `BEGIN; LOCK outbox`)
-	if cause, err := polling.Recover(t.Context(), cfg); cause == "" || err != nil {
+	if cause, err := checkpoint.Recover(t.Context(), cfg); cause == "" || err != nil {
 		t.Fatalf("no recovery started; error: %v", err)
 	}
 	execute(t, holder, `ROLLBACK`)

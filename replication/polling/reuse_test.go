@@ -8,7 +8,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -20,7 +19,7 @@ func reuseSQL(prefix string, first, n int) string {
 // followRepair requires that a relay cannot start, and executes its advice.
 func followRepair(t *testing.T, db *pgtest.DB) {
 	t.Helper()
-	_, err := polling.Check(t.Context(), config(t, db.DSN, "a"))
+	err := check(t, config(t, db.DSN, "a"))
 	repair, ok := errors.AsType[*replication.Remedy](err)
 	if !ok || replication.ClassOf(err) != replication.Configuration {
 		t.Fatalf("the check returned %v, want a configuration error with a repair", err)
@@ -78,7 +77,7 @@ func TestDefaultFromAnotherSequenceIsRejected(t *testing.T) {
 				ALTER TABLE outbox ALTER position SET DEFAULT nextval('other');`+insertSQL("new", 3))
 			r.awaitFailure(t)
 
-			store := progress.Store{Table: polling.DefaultProgress, Relay: "relay", Position: polling.DefaultPosition}
+			store := progress.Store{Table: progress.DefaultProgress, Relay: "relay", Position: progress.DefaultPosition}
 			conn := db.Connect(t)
 			stored, err := store.Load(t.Context(), conn)
 			if err != nil {

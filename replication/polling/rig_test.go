@@ -1,6 +1,7 @@
 package polling_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,9 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -20,13 +24,13 @@ import (
 const patience = time.Minute
 
 // config reads public.outbox over connections to dsn.
-func config(t testing.TB, dsn, owner string) polling.Config {
+func config(t testing.TB, dsn, owner string) progress.Config {
 	t.Helper()
 	list, err := replication.ParseList("public.outbox.*")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return polling.Config{
+	return progress.Config{
 		Dial: func(ctx context.Context) (*pgx.Conn, error) {
 			config, err := pgx.ParseConfig(dsn)
 			if err != nil {
@@ -35,7 +39,7 @@ func config(t testing.TB, dsn, owner string) polling.Config {
 			config.DefaultQueryExecMode = pgx.QueryExecModeExec
 			return pgx.ConnectConfig(ctx, config)
 		},
-		Name: "relay", Owner: owner, Tables: &replication.Filter{IncludeTables: list}, Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Lease: time.Second, Pause: 50 * time.Millisecond,
+		Name: "relay", Owner: owner, Tables: &replication.Filter{IncludeTables: list}, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Lease: time.Second, Pause: 50 * time.Millisecond,
 	}
 }
 
@@ -163,7 +167,7 @@ type running struct {
 func rows(r *running) *collector { return r.h.(*collector) }
 
 // run opens a Source and runs it until stop.
-func run(t *testing.T, cfg polling.Config, report polling.Reporter, h replication.Handler) *running {
+func run(t *testing.T, cfg progress.Config, report polling.Reporter, h replication.Handler) *running {
 	t.Helper()
 	source, err := polling.Open(t.Context(), cfg, report)
 	if err != nil {
@@ -211,4 +215,16 @@ func (r *running) awaitFailure(t *testing.T) {
 	if <-r.done; r.err == nil {
 		t.Fatal("the relay continues")
 	}
+}
+
+// check returns everything that would keep a relay from polling its tables.
+func check(t *testing.T, cfg progress.Config) error {
+	t.Helper()
+	return pgsession.WithConn(t.Context(), cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		found, err := eligibility.Outboxes(ctx, conn, &cfg)
+		if err != nil || found.Problems != nil {
+			return cmp.Or(err, found.Problems)
+		}
+		return progress.StoreOf(&cfg).CheckHalted(ctx, conn, true)
+	})
 }

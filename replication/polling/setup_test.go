@@ -3,12 +3,14 @@ package polling_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
+	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
 // setUp runs the set-up as an administrator would, each statement by itself.
-func setUp(t testing.TB, db *pgtest.DB, s polling.Setup) {
+func setUp(t testing.TB, db *pgtest.DB, s ddl.Setup) {
 	t.Helper()
 	statements, err := s.SQL()
 	if err != nil {
@@ -19,8 +21,8 @@ func setUp(t testing.TB, db *pgtest.DB, s polling.Setup) {
 	}
 }
 
-func standard(tables ...string) polling.Setup {
-	return polling.Setup{Name: "relay", Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: tables}
+func standard(tables ...string) ddl.Setup {
+	return ddl.Setup{Name: "relay", Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Tables: tables}
 }
 
 func TestSetup(t *testing.T) {
@@ -66,9 +68,9 @@ func TestSetupLeavesTheTurnToASlotOfThisDatabase(t *testing.T) {
 	if err := with.Connect(t).QueryRow(t.Context(), `SELECT slot_name FROM pg_create_logical_replication_slot(current_database(), 'pgoutput')`).Scan(&s.Name); err != nil {
 		t.Fatal(err)
 	}
-	for db, want := range map[*pgtest.DB]polling.Mode{with: polling.Streams, without: polling.Polls} {
+	for db, want := range map[*pgtest.DB]progress.Mode{with: progress.Streams, without: progress.Polls} {
 		setUp(t, db, s)
-		var turn polling.Mode
+		var turn progress.Mode
 		if err := db.Connect(t).QueryRow(t.Context(), `SELECT mode FROM outbox_relay`).Scan(&turn); err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +100,7 @@ func TestRecoverySendsTheRowsOfAnAddedTable(t *testing.T) {
 
 	cfg := config(t, db.DSN, "a")
 	cfg.Recover = true
-	if cause, err := polling.Recover(t.Context(), cfg); cause == "" || err != nil {
+	if cause, err := checkpoint.Recover(t.Context(), cfg); cause == "" || err != nil {
 		t.Fatalf("no recovery started; error: %v", err)
 	}
 	write(t, db.Connect(t), "next")
@@ -116,7 +118,7 @@ func TestTableAddedAfterSlotLossIsRecovered(t *testing.T) {
 
 	cfg := config(t, db.DSN, "a")
 	cfg.Recover = true
-	if cause, err := polling.Recover(t.Context(), cfg); cause == "" || err != nil {
+	if cause, err := checkpoint.Recover(t.Context(), cfg); cause == "" || err != nil {
 		t.Fatalf("no recovery started; error: %v", err)
 	}
 	rows(startRelay(t, db)).want(t, numbered("new", 3)...)

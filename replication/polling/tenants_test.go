@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -48,8 +49,8 @@ func TestTablesJoinAndLeaveWhileRunning(t *testing.T) {
 	defer cancel()
 	polling.Watch(ctx, cfg, time.Hour, func(s polling.Sample) {
 		cancel()
-		if s.Setup == nil || !strings.Contains(s.Setup.Error(), "outbox_unready") || len(s.Positions()) != 2 {
-			t.Errorf("positions %v, problem %v", s.Positions(), s.Setup)
+		if s.Setup == nil || !strings.Contains(s.Setup.Error(), "outbox_unready") || len(s.Positions) != 2 {
+			t.Errorf("positions %v, problem %v", s.Positions, s.Setup)
 		}
 	})
 }
@@ -176,7 +177,7 @@ func TestPollsWithoutWALFunctions(t *testing.T) {
 		db.Exec(t, `ALTER FUNCTION `+function+` RENAME TO hidden_`+function)
 	}
 	cfg := config(t, db.DSN, "a")
-	if _, err := polling.Check(t.Context(), cfg); err != nil {
+	if err := check(t, cfg); err != nil {
 		t.Fatal(err)
 	}
 	h := &locator{collector: newCollector()}
@@ -257,25 +258,25 @@ func TestCheckRejectsAReadOnlyDatabase(t *testing.T) {
 	t.Parallel()
 	db := outboxDB(t)
 	db.Exec(t, `ALTER DATABASE `+pgx.Identifier{db.Name}.Sanitize()+` SET default_transaction_read_only = on`)
-	_, err := polling.Check(t.Context(), config(t, db.DSN, "a"))
+	err := check(t, config(t, db.DSN, "a"))
 	remedy, found := errors.AsType[*replication.Remedy](err)
 	if !found {
 		t.Fatalf("no remedy: %v", err)
 	}
 	db.Exec(t, remedy.SQL[0])
-	if _, err := polling.Check(t.Context(), config(t, db.DSN, "a")); err != nil {
+	if err := check(t, config(t, db.DSN, "a")); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestModeOfIgnoresDroppedTables(t *testing.T) {
 	t.Parallel()
-	for live, dropped := range map[polling.Mode]polling.Mode{polling.Polls: polling.Streams, polling.Streams: polling.Polls} {
+	for live, dropped := range map[progress.Mode]progress.Mode{progress.Polls: progress.Streams, progress.Streams: progress.Polls} {
 		db := outboxDB(t)
 		addTable(t, db, "outbox_gone")
 		db.Exec(t, `UPDATE outbox_relay SET mode = CASE outbox WHEN 'outbox'::regclass THEN $1 ELSE $2 END`, string(live), string(dropped))
 		db.Exec(t, `DROP TABLE outbox_gone`)
-		if got, err := polling.ModeOf(t.Context(), config(t, db.DSN, "a")); got != live || err != nil {
+		if got, err := progress.ModeOf(t.Context(), config(t, db.DSN, "a")); got != live || err != nil {
 			t.Errorf("mode %q, want %q; error: %v", got, live, err)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Sample is how the tables are at one moment, as anybody sees them who may read them:
@@ -28,19 +27,11 @@ type Sample struct {
 	Waiting int64  // numbers drawn that are not done: events, and some that were rolled back
 	Gaps    int64  // of these, those below an event that is done
 
-	positions *map[string]int64 // a pointer keeps Sample comparable
-}
-
-// Positions returns the stored position of each table, by its name.
-func (s Sample) Positions() map[string]int64 {
-	if s.positions == nil {
-		return nil
-	}
-	return *s.positions
+	Positions map[string]int64 // the stored position of each table, by its name
 }
 
 // Watch takes a sample at once and then every interval, until ctx is done.
-func Watch(ctx context.Context, cfg Config, interval time.Duration, observe func(Sample)) {
+func Watch(ctx context.Context, cfg progress.Config, interval time.Duration, observe func(Sample)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	conn := &pgsession.Persistent{Dial: pgsession.Dialer(cfg.Dial).ForMonitoring}
@@ -73,7 +64,7 @@ func awaitSample(result <-chan Sample, observe func(Sample)) Sample {
 	}
 }
 
-func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sample) {
+func sample(ctx context.Context, c *progress.Config, conn *pgsession.Persistent) (s Sample) {
 	began := time.Now()
 	var readOnly bool
 	err := conn.Do(pinnedsql.WithLongTimeout(ctx), func(ctx context.Context, conn *pgx.Conn) error {
@@ -99,9 +90,8 @@ func sample(ctx context.Context, c *Config, conn *pgsession.Persistent) (s Sampl
 }
 
 // fill adds the tables that can be polled, and returns what is wrong with the others.
-func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
-	positions := make(map[string]int64)
-	s.positions = &positions
+func (s *Sample) fill(ctx context.Context, c *progress.Config, conn *pgx.Conn) error {
+	s.Positions = make(map[string]int64)
 	found, err := eligibility.Outboxes(ctx, conn, c)
 	if err != nil {
 		return err
@@ -121,37 +111,10 @@ func (s *Sample) fill(ctx context.Context, c *Config, conn *pgx.Conn) error {
 		return err
 	}
 	for i, t := range found.Ready {
-		positions[t.String()] = t.Done
+		s.Positions[t.String()] = t.Done
 		s.Waiting += max(last[i], t.Done) - t.Done + t.Gaps
 		s.Gaps += t.Gaps
 		s.Leader = cmp.Or(s.Leader, t.Owner)
 	}
 	return found.Problems
-}
-
-// Check returns the outbox tables, or everything that would keep a relay from polling
-// them, with the SQL that mends it. It changes nothing.
-func Check(ctx context.Context, cfg Config) ([]*schema.Relation, error) {
-	return pgsession.Query(ctx, cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) ([]*schema.Relation, error) {
-		return check(ctx, conn, cfg)
-	})
-}
-
-func check(ctx context.Context, conn *pgx.Conn, cfg Config) ([]*schema.Relation, error) {
-	tables, err := eligibility.AllReady(ctx, conn, &cfg)
-	if err != nil {
-		return nil, err
-	}
-	if err := progress.StoreOf(&cfg).CheckHalted(ctx, conn, true); err != nil {
-		return nil, err
-	}
-	var relations []*schema.Relation
-	for _, t := range tables {
-		rel, err := replication.DescribeTable(ctx, conn, t.OID)
-		if err != nil {
-			return nil, err
-		}
-		relations = append(relations, rel)
-	}
-	return relations, nil
 }

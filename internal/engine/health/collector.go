@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 var (
@@ -47,7 +47,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		emit(ch, g.desc, g.value(&s))
 	}
 	emitEnum(ch, phaseDesc, s.State, PhaseConnecting, PhaseWaitingForSlot, PhaseSnapshot, PhaseStreaming, PhaseBackingOff, PhaseStopping, PhaseEnded)
-	emitEnum(ch, modeDesc, s.Mode, polling.Streams, polling.Polls)
+	emitEnum(ch, modeDesc, s.Mode, progress.Streams, progress.Polls)
 	emitEnum(ch, slotDesc, s.Catalog.Slot, source.LabelActive, source.LabelInactive, source.LabelLost, source.LabelMissing)
 	for group, waiting := range s.waiting {
 		emit(ch, waitingDesc, float64(waiting.Records), group.Topic, group.AggregateType)

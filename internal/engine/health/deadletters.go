@@ -6,7 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/receipt"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -24,7 +24,7 @@ type DeadLetters struct {
 // reportedOpen withholds a count of 0 if dead letters could be open all the same. A standby does not notice
 // the leader's new ones, and a stream without slot recovery does not record its own.
 func reportedOpen(s *Status, counted *int64) *int64 {
-	records := s.State != PhaseWaitingForSlot && (s.Mode == polling.Polls || s.Recovery != nil)
+	records := s.State != PhaseWaitingForSlot && (s.Mode == progress.Polls || s.Recovery != nil)
 	if counted != nil && *counted == 0 && !records {
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -176,7 +176,7 @@ func (m *Metrics) LeaseTakenOver() { m.takeovers.Inc() }
 func (m *Metrics) PositionsVanished(count int64) { m.vanished.Add(float64(count)) }
 
 // RecoveryStarted implements source.Observer.
-func (m *Metrics) RecoveryStarted(cause polling.RecoveryCause) {
+func (m *Metrics) RecoveryStarted(cause progress.RecoveryCause) {
 	m.recoveries.WithLabelValues(string(cause)).Inc()
 }
 

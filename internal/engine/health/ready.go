@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 const (
@@ -41,7 +41,7 @@ func Evaluate(s Status, maxAge time.Duration) Status {
 // readProblem returns why no events are read from PostgreSQL, or "".
 func (s *Status) readProblem() string {
 	inactive := "not streaming"
-	if s.Mode == polling.Polls {
+	if s.Mode == progress.Polls {
 		inactive = "not polling"
 	}
 	switch silence := s.age(s.LastReceived); {

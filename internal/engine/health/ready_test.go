@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
@@ -42,7 +42,7 @@ func TestReadiness(t *testing.T) {
 			s.Registry = &registry.Status{Failing: ago(9)}
 		}, []string{"schema registry"}},
 		{"standby", func(s *Status) { s.State, s.Kafka.Connected = PhaseWaitingForSlot, false }, []string{"standby: waiting for the lease"}},
-		{"poller connects", func(s *Status) { s.State, s.Mode, s.LastReceived = PhaseConnecting, polling.Polls, time.Time{} }, []string{"not polling"}},
+		{"poller connects", func(s *Status) { s.State, s.Mode, s.LastReceived = PhaseConnecting, progress.Polls, time.Time{} }, []string{"not polling"}},
 		{"reconnected without progress", func(s *Status) { s.LostSince = ago(1) }, []string{"since the last failure"}},
 		{"silent server", func(s *Status) { s.LastReceived = ago(9) }, []string{"sent nothing for 9s"}},
 		{"expired lease", func(s *Status) {

@@ -13,7 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // peers plays Kafka and the other relays for a handover.
@@ -105,7 +105,7 @@ func TestStandbyOffersATakeoverOnlyIfItCouldDeliver(t *testing.T) {
 		"without Kafka":       {change: func(p *peers) { p.kafka = errUnreachable }},
 		"without PostgreSQL":  {change: func(p *peers) { p.status.Unreachable = "timeout" }},
 		"unusable table":      {change: func(p *peers) { p.status.Catalog.Tables = "unusable" }},
-		"polling skips table": {change: func(p *peers) { p.status.Catalog.Tables, p.status.Mode = "unusable", polling.Polls }, offers: true},
+		"polling skips table": {change: func(p *peers) { p.status.Catalog.Tables, p.status.Mode = "unusable", progress.Polls }, offers: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := &peers{signalling: true}

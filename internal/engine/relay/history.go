@@ -15,8 +15,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 var (
@@ -45,7 +45,7 @@ type history struct {
 	standbySince time.Time // zero unless the current attempt waits for another relay
 }
 
-func newHistory(monitor *health.Monitor, mode polling.Mode, log zerolog.Logger) *history {
+func newHistory(monitor *health.Monitor, mode progress.Mode, log zerolog.Logger) *history {
 	session := string(mode) + " session"
 	return &history{
 		monitor:    monitor,

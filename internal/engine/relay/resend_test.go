@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -26,12 +26,12 @@ type resender struct {
 	onQuery func(sql string) (fails bool)
 }
 
-func newResender(t *testing.T, mode polling.Mode) *resender {
+func newResender(t *testing.T, mode progress.Mode) *resender {
 	t.Helper()
 	r := &resender{db: pgtest.NewDB(t), onQuery: func(string) bool { return false }}
 	r.Relay, _ = newScriptedRelay(t)
 	r.db.Exec(t, `CREATE TABLE outbox (id uuid, aggregatetype text, aggregateid text, payload text, position bigserial PRIMARY KEY)`)
-	setup := ddl.Setup{Name: r.db.Name, Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: []string{"public.outbox"}}
+	setup := ddl.Setup{Name: r.db.Name, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Tables: []string{"public.outbox"}}
 	statements, setupErr := setup.SQL()
 	connection, connectionErr := pgx.ParseConfig(r.db.DSN)
 	if err := errors.Join(setupErr, connectionErr); err != nil {
@@ -44,7 +44,7 @@ func newResender(t *testing.T, mode polling.Mode) *resender {
 	connection.Tracer = r
 	r.cfg.Replication.Slot, r.cfg.Replication.Selection.Position = setup.Name, setup.Position
 	r.cfg.Replication.Connect = func() (*pgx.ConnConfig, error) { return connection.Copy(), nil }
-	r.cfg.Polling = &polling.Config{Dial: r.cfg.Replication.Dial, Name: setup.Name, Progress: setup.Progress, Position: setup.Position}
+	r.cfg.Polling = &progress.Config{Dial: r.cfg.Replication.Dial, Name: setup.Name, Progress: setup.Progress, Position: setup.Position}
 	return r
 }
 
@@ -64,7 +64,7 @@ func confirmed(Preview) error { return nil }
 // Leaving out a row that was just sent would end its key on an older event. Including an unsent row would let it overtake others.
 func TestResendIncludesExactlyTheRowsThatPollingHasSent(t *testing.T) {
 	t.Parallel()
-	r := newResender(t, polling.Polls)
+	r := newResender(t, progress.Polls)
 	queries := 0
 	r.onQuery = func(string) bool {
 		queries++
@@ -88,7 +88,7 @@ func TestResendIncludesExactlyTheRowsThatPollingHasSent(t *testing.T) {
 
 func TestResendDoesNotOvertakeAStreamingRelay(t *testing.T) {
 	t.Parallel()
-	r := newResender(t, polling.Streams)
+	r := newResender(t, progress.Streams)
 	leader := r.db.Connect(t) // a temporary slot is active as long as its session lasts
 	if _, err := leader.Exec(t.Context(), `SELECT pg_create_logical_replication_slot($1, 'pgoutput', true)`, r.db.Name); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestResendDoesNotOvertakeAStreamingRelay(t *testing.T) {
 
 func TestInterruptedResendFailsAndStoresItsDeadLetters(t *testing.T) {
 	t.Parallel()
-	r := newResender(t, polling.Polls)
+	r := newResender(t, progress.Polls)
 	r.db.Exec(t, `UPDATE outbox SET aggregatetype = NULL`)
 	rows, err := start.Again(t.Context(), r.cfg.Replication)
 	if err != nil {

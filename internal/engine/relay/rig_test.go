@@ -18,8 +18,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -101,8 +101,8 @@ func (r *rig) start(t *testing.T) *running {
 	}
 	config.Replication, config.Router, config.Producer, config.Log = r.replication, route, producer, log
 	config.Limits = queue.Limits{Records: 1024, Bytes: 8 << 20}
-	config.Mode = polling.Streams
-	config.Polling = &polling.Config{Name: r.replication.Slot, Progress: polling.DefaultProgress, Dial: config.Replication.Dial, Tables: &config.Replication.Tables}
+	config.Mode = progress.Streams
+	config.Polling = &progress.Config{Name: r.replication.Slot, Progress: progress.DefaultProgress, Dial: config.Replication.Dial, Tables: &config.Replication.Tables}
 	config.ReadyMaxAge = time.Minute
 	if config.ShutdownTimeout == 0 {
 		config.ShutdownTimeout = 20 * time.Second

@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -27,7 +26,7 @@ func healthyFacts() *source.Facts {
 	outbox := &schema.Relation{OID: 1, Namespace: "public", Name: "outbox", Columns: []schema.Column{{Name: "payload"}}}
 	return &source.Facts{
 		State: source.State{
-			Requested: polling.Streams, Recorded: polling.Streams, Slot: source.SlotUsable,
+			Requested: progress.Streams, Recorded: progress.Streams, Slot: source.SlotUsable,
 			Recover: true, RecoverySetUp: true, SlotRecorded: true,
 		},
 		Stream: &start.Facts{
@@ -45,11 +44,11 @@ func healthyFacts() *source.Facts {
 // change is one difference from healthyFacts.
 type change func(*source.Facts)
 
-func requestsPolling(f *source.Facts) { f.State.Requested = polling.Polls }
-func recordsPolling(f *source.Facts)  { f.State.Recorded = polling.Polls }
+func requestsPolling(f *source.Facts) { f.State.Requested = progress.Polls }
+func recordsPolling(f *source.Facts)  { f.State.Recorded = progress.Polls }
 func fresh(f *source.Facts)           { f.State.Fresh = true }
 func withoutRecovery(f *source.Facts) { f.State.Recover, f.Tables.Recovery = false, nil }
-func withoutRow(f *source.Facts)      { f.State.Recorded, f.State.SlotRecorded = polling.NoMode, false }
+func withoutRow(f *source.Facts)      { f.State.Recorded, f.State.SlotRecorded = progress.NoMode, false }
 func oldFormat(f *source.Facts)       { f.State.SlotRecorded, f.Tables.Recovery = false, nil }
 func unreadable(f *source.Facts)      { withoutRow(f); withoutRecovery(f); f.StateErr = errUnreadable }
 func slotMissing(f *source.Facts)     { f.State.Slot, f.Stream.Slot = source.SlotMissing, nil }
@@ -67,7 +66,7 @@ func unreachable(f *source.Facts)     { f.ConnectErr = errors.New("connection re
 
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
-	settings := source.Settings{Polling: &polling.Config{Name: "relay", Progress: polling.DefaultProgress}}
+	settings := source.Settings{Polling: &progress.Config{Name: "relay", Progress: progress.DefaultProgress}}
 	settings.Replication.Slot, settings.Replication.Publication = "relay", "relay"
 	settings.Replication.Routable = func(rel *schema.Relation) error {
 		if rel.Index("payload") < 0 {

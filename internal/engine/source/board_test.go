@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -56,8 +57,8 @@ func TestStatusReportsUnrelayedTablesUnlessTheSamplePredatesTheSession(t *testin
 	for sinceOpen, want := range map[time.Duration]string{time.Second: problem.Error(), -time.Second: ""} {
 		at := opened.Add(sinceOpen)
 		for _, v := range []view{
-			{mode: polling.Streams, openedAt: opened, slotSample: &start.Sample{At: at, Facts: &start.Facts{Slot: new(start.Slot)}, Tables: problem}},
-			{mode: polling.Polls, openedAt: opened, tableSample: &polling.Sample{At: at, Setup: problem}},
+			{mode: progress.Streams, openedAt: opened, slotSample: &start.Sample{At: at, Facts: &start.Facts{Slot: new(start.Slot)}, Tables: problem}},
+			{mode: progress.Polls, openedAt: opened, tableSample: &polling.Sample{At: at, Setup: problem}},
 		} {
 			m := &Manager{board: &board{view: v}}
 			if got := m.Status().Catalog.Tables; got != want {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -15,7 +15,7 @@ const (
 	acceptDeadLettersSQL = `ALTER TABLE outbox_relay DROP CONSTRAINT no_dead_letters`
 )
 
-func requestPolling(s *Settings) { s.Mode = polling.Polls }
+func requestPolling(s *Settings) { s.Mode = progress.Polls }
 
 // addDeadLetter reports a dead letter as the queue does.
 func (r *streamRig) addDeadLetter(position int64) {

@@ -3,17 +3,17 @@ package source
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // Every state must match exactly one row.
 func TestDecide(t *testing.T) {
 	t.Parallel()
-	const wal, table, noRow = polling.Streams, polling.Polls, polling.NoMode
+	const wal, table, noRow = progress.Streams, progress.Polls, progress.NoMode
 	no, yes, either := []bool{false}, []bool{true}, []bool{false, true}
 	usable, gone, anySlot := []SlotState{SlotUsable}, []SlotState{SlotMissing, SlotLost}, []SlotState{SlotUsable, SlotMissing, SlotLost}
 	rows := []struct {
-		requested, recorded polling.Mode
+		requested, recorded progress.Mode
 		recover, fresh      []bool
 		slot                []SlotState
 		want                Action

@@ -8,7 +8,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // FindDeleting returns the evidence that a writer deletes its rows right after their INSERT, or nil.
@@ -43,11 +42,11 @@ func (a *assessment) deletedRows() {
 	}
 	const untilSlot = "polling would miss them until the relay has a slot: stop those writers until it " + repair.ModeSignal
 	switch {
-	case state.Requested == polling.Polls:
+	case state.Requested == progress.Polls:
 		a.add(AboutDeletedRows, Risky, found.Explain("so polling would lose them"))
 	case !state.Recover:
 		a.add(AboutDeletedRows, Risky, fmt.Errorf("%w, and %s (see %s)", found, untilSlot, repair.DeletingWritersGuide))
-	case state.Current() == polling.Polls:
+	case state.Current() == progress.Polls:
 		a.add(AboutDeletedRows, Risky, found.Explain("so slot recovery cannot send them, and "+untilSlot))
 	default:
 		a.add(AboutDeletedRows, Risky, found.Explain("so delivery would not survive a failover: slot recovery cannot send them"))

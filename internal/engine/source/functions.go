@@ -7,13 +7,13 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // rejectedFunctions tries the functions that a relay in this state may call.
 func rejectedFunctions(ctx context.Context, conn *pgx.Conn, state State) []error {
 	functions := slices.Clone(dbstate.CommonFunctions)
-	if state.Requested != polling.Polls || state.Current() != polling.Polls {
+	if state.Requested != progress.Polls || state.Current() != progress.Polls {
 		functions = append(functions, dbstate.StreamFunctions...)
 		if state.Recover {
 			functions = append(functions, dbstate.CheckpointFunctions...)

@@ -5,16 +5,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // polledPublication returns the publication that decides which generated columns a polled row has. In replication mode,
 // polling stands in for the stream, and must send the same records. In polling mode, no publication may change them.
 func (s *Settings) polledPublication() string {
-	if s.Mode == polling.Polls {
+	if s.Mode == progress.Polls {
 		return ""
 	}
 	return s.Replication.Publication

@@ -6,28 +6,28 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // Status is the database side of /status.
 type Status struct {
-	Mode         polling.Mode `json:"mode"` // in effect now
-	Switch       *Switch      `json:"mode_switch,omitempty"`
-	Slot         string       `json:"slot"`
-	Publication  string       `json:"publication"`
-	SystemID     string       `json:"system_id,omitempty"`
-	Timeline     int32        `json:"timeline,omitempty"`
-	ReceivedLSN  string       `json:"received_lsn,omitempty"`
-	ConfirmedLSN string       `json:"confirmed_lsn,omitempty"`
-	LastReceived time.Time    `json:"last_received,omitzero"` // absent unless streaming or polling
-	HeldBack     string       `json:"held_back,omitempty"`    // why events do not flow although PostgreSQL responds
-	Catalog      Catalog      `json:"catalog"`
-	Lag          *Lag         `json:"lag,omitempty"`         // replication mode only
-	Polling      *Polling     `json:"polling,omitempty"`     // polling mode only
-	UnusedSlot   *SlotUsage   `json:"unused_slot,omitempty"` // polling mode only
-	Recovery     *Recovery    `json:"recovery,omitempty"`    // with slot.recover only
-	Progress     *Progress    `json:"progress,omitempty"`
+	Mode         progress.Mode `json:"mode"` // in effect now
+	Switch       *Switch       `json:"mode_switch,omitempty"`
+	Slot         string        `json:"slot"`
+	Publication  string        `json:"publication"`
+	SystemID     string        `json:"system_id,omitempty"`
+	Timeline     int32         `json:"timeline,omitempty"`
+	ReceivedLSN  string        `json:"received_lsn,omitempty"`
+	ConfirmedLSN string        `json:"confirmed_lsn,omitempty"`
+	LastReceived time.Time     `json:"last_received,omitzero"` // absent unless streaming or polling
+	HeldBack     string        `json:"held_back,omitempty"`    // why events do not flow although PostgreSQL responds
+	Catalog      Catalog       `json:"catalog"`
+	Lag          *Lag          `json:"lag,omitempty"`         // replication mode only
+	Polling      *Polling      `json:"polling,omitempty"`     // polling mode only
+	UnusedSlot   *SlotUsage    `json:"unused_slot,omitempty"` // polling mode only
+	Recovery     *Recovery     `json:"recovery,omitempty"`    // with slot.recover only
+	Progress     *Progress     `json:"progress,omitempty"`
 
 	Unreachable string    `json:"-"` // why contact with PostgreSQL is lost
 	OldestHeld  time.Time `json:"-"` // commit time of an event that waits for its transaction to be visible
@@ -39,17 +39,17 @@ type Status struct {
 
 // Switch is a mode switch that has not completed.
 type Switch struct {
-	To      polling.Mode `json:"to"`
-	Blocked string       `json:"blocked,omitempty"`
+	To      progress.Mode `json:"to"`
+	Blocked string        `json:"blocked,omitempty"`
 }
 
 // Recovery is the state of slot.recover.
 type Recovery struct {
-	CheckpointAt time.Time             `json:"checkpoint_at,omitzero"` // when it last covered every committed event
-	Problem      string                `json:"problem,omitempty"`      // why a lost slot could not be recovered
-	Active       bool                  `json:"active"`
-	LastCause    polling.RecoveryCause `json:"last_cause,omitempty"`
-	LastStarted  time.Time             `json:"last_started,omitzero"`
+	CheckpointAt time.Time              `json:"checkpoint_at,omitzero"` // when it last covered every committed event
+	Problem      string                 `json:"problem,omitempty"`      // why a lost slot could not be recovered
+	Active       bool                   `json:"active"`
+	LastCause    progress.RecoveryCause `json:"last_cause,omitempty"`
+	LastStarted  time.Time              `json:"last_started,omitzero"`
 }
 
 // SlotLabel is the state of the slot in /status and in metrics.
@@ -104,7 +104,7 @@ func (m *Manager) Status() Status {
 	if v.recovers {
 		s.Recovery = &v.recovery
 	}
-	if v.mode == polling.Polls {
+	if v.mode == progress.Polls {
 		v.describeTables(&s)
 	} else {
 		v.describePositions(&s)
@@ -127,7 +127,7 @@ func (v *view) describeTables(s *Status) {
 	if sample == nil {
 		return
 	}
-	s.Polling = &Polling{Leader: sample.Leader, Ready: sample.Waiting, Gaps: sample.Gaps, Error: errorText(sample.Err), Positions: sample.Positions()}
+	s.Polling = &Polling{Leader: sample.Leader, Ready: sample.Waiting, Gaps: sample.Gaps, Error: errorText(sample.Err), Positions: sample.Positions}
 	if sample.At.After(v.openedAt) {
 		s.Catalog.Tables = errorText(sample.Setup)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -66,7 +66,7 @@ func streamingRelay(now time.Time) *fake {
 	f.now = health.Status{
 		Session: health.Session{State: health.PhaseStreaming, Since: now.Add(-3 * time.Hour)}, Ready: true, At: now,
 		Status: source.Status{
-			Mode: polling.Streams, Slot: "outbox_relay", Publication: "outbox_relay",
+			Mode: progress.Streams, Slot: "outbox_relay", Publication: "outbox_relay",
 			SystemID: "7423981204556127081", Timeline: 3, ReceivedLSN: "5/A2F00128", ConfirmedLSN: "5/A2EFFD60",
 			Catalog: source.Catalog{Slot: "active", WALStatus: "reserved", SafeBytes: &safe}, LastReceived: now,
 			Lag: &source.Lag{ReceivedBytes: 0, ConfirmedBytes: 968, RetainedBytes: 23_068_672},

@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,17 +44,6 @@ func Predict(ctx context.Context, conn *pgx.Conn, shared progress.Config, public
 		return !slices.ContainsFunc(ready, func(t *eligibility.Table) bool { return t.OID == row.OID })
 	})
 	return cfg.predict(ctx, conn, publication, rows, tracked)
-}
-
-// CheckRecovery returns nil if a lost slot can be recovered or, while the slot is usable, if nothing
-// speaks against recovering a later loss. The error has the reason SlotLost if the next start
-// would exit despite a usable slot. It changes nothing.
-func CheckRecovery(ctx context.Context, shared progress.Config) error {
-	cfg := config{Config: shared}
-	return cfg.withCheckpoints(ctx, true, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
-		forecast := cfg.predict(ctx, conn, "", rows, rows)
-		return cmp.Or(forecast.Refusal, forecast.Risk)
-	})
 }
 
 func (c *config) predict(ctx context.Context, conn *pgx.Conn, publication string, rows, tracked []progress.Row) (forecast Forecast) {

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
 
@@ -47,36 +46,6 @@ func WritersOpen(transactions int) error {
 	return fmt.Errorf("%d %w", transactions, ErrWritersOpen)
 }
 
-// Barrier is Leave for a caller that follows the acknowledgements itself. It waits for the open
-// writers, and returns the WAL position that the stream must pass before SwitchToPolling.
-func (s *Session) Barrier(ctx context.Context, waiting func(transactions int)) (pglogrepl.LSN, error) {
-	if !s.claimed {
-		return 0, s.storeErr
-	}
-	s.leaving.Store(true)
-	if err := errors.Join(s.survey(ctx), s.setupErr, s.join(ctx)); err != nil {
-		return 0, err
-	}
-	if err := s.visitAll(ctx, s.stream.Start.Confirmed); err != nil {
-		return 0, err
-	}
-	for s.writers = (cursor.WriterWait{}); ; {
-		if err := s.checkWriters(ctx); err != nil {
-			return 0, err
-		}
-		if !s.writers.Started {
-			break
-		}
-		waiting(len(s.writers.Left))
-		if err := pinnedsql.Wait(ctx, ctx, cursor.GapEvery); err != nil {
-			return 0, err
-		}
-	}
-	s.barrier = 0
-	err := s.write(ctx, s.stream.Start.Confirmed, false)
-	return s.barrier, err
-}
-
 // visitAll brings every cursor up to date, or fails.
 func (s *Session) visitAll(ctx context.Context, acked pglogrepl.LSN) error {
 	batches, _ := s.ledger.take(acked, func(oid uint32) bool { return s.tables[oid] != nil })
@@ -91,8 +60,7 @@ func (s *Session) visitAll(ctx context.Context, acked pglogrepl.LSN) error {
 	return nil
 }
 
-// SwitchToPolling records the mode. Leave must have returned nil, or the stream must have passed
-// the position that Barrier returned. All of the stream's events must be acknowledged.
+// SwitchToPolling records the mode. Leave must have returned nil, and all of the stream's events must be acknowledged.
 func (s *Session) SwitchToPolling(ctx context.Context) error {
 	if err := s.visitAll(ctx, unlimited); err != nil {
 		return err

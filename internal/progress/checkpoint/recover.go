@@ -29,7 +29,7 @@ func (r *RecoveryStarted) Error() string {
 // checkpoint yet. If the tables may lack events, it returns an error of class Human.
 func Recover(ctx context.Context, shared progress.Config) (cause progress.RecoveryCause, err error) {
 	cfg := config{Config: shared}
-	err = cfg.withCheckpoints(ctx, false, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
+	err = cfg.withCheckpoints(ctx, func(ctx context.Context, conn *pgx.Conn, rows []progress.Row) error {
 		// The rows were read first: if another relay replaces the slot, their versions change.
 		_, unusable, err := cfg.readSlot(ctx, conn)
 		if err != nil || unusable == "" {
@@ -51,15 +51,14 @@ func Recover(ctx context.Context, shared progress.Config) (cause progress.Recove
 	return cause, err
 }
 
-// withCheckpoints connects, checks the setup and calls do with the progress rows. Unless it is
-// strict, one table that is set up suffices.
-func (c *config) withCheckpoints(ctx context.Context, strict bool, do func(context.Context, *pgx.Conn, []progress.Row) error) error {
+// withCheckpoints connects, checks the setup and calls do with the progress rows. One table that is set up suffices.
+func (c *config) withCheckpoints(ctx context.Context, do func(context.Context, *pgx.Conn, []progress.Row) error) error {
 	return pgsession.WithConn(ctx, c.Dial, pinnedsql.Timeout, func(ctx context.Context, conn *pgx.Conn) error {
 		found, err := eligibility.Outboxes(ctx, conn, &c.Config)
 		if err != nil {
 			return err
 		}
-		if found.Problems != nil && (strict || len(found.Ready) == 0) {
+		if found.Problems != nil && len(found.Ready) == 0 {
 			return found.Problems
 		}
 		rows, err := c.loadLive(ctx, conn)

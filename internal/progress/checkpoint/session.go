@@ -16,7 +16,6 @@ package checkpoint
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -52,8 +51,6 @@ type Stream struct {
 	OnSearch func(running bool)
 	// Adviser chooses the remedy of a problem that the session logs. It may be nil.
 	Adviser progress.Adviser
-
-	ungated bool
 }
 
 // Session connects one WAL stream with the progress table. It filters out the rows that polling
@@ -70,13 +67,12 @@ type Session struct {
 	ledger *ledger
 
 	openedAt     time.Time
-	leaving      atomic.Bool // a switch to polling is being prepared
-	claimed      bool        // the progress rows name this session as their owner
-	recovering   bool        // the rows were switched to polling
-	migrated     bool        // the progress table has the optional columns
-	checkpointed bool        // a row has a checkpoint, even if its table was dropped
-	discards     bool        // the next claim discards the checkpoint
-	tidyLater    bool        // the last Tidy left rows alone for the filter
+	claimed      bool // the progress rows name this session as their owner
+	recovering   bool // the rows were switched to polling
+	migrated     bool // the progress table has the optional columns
+	checkpointed bool // a row has a checkpoint, even if its table was dropped
+	discards     bool // the next claim discards the checkpoint
+	tidyLater    bool // the last Tidy left rows alone for the filter
 	limit        pglogrepl.LSN
 	limitRow     uint32 // the table whose row holds the limit, or 0
 	wroteAt      time.Time
@@ -127,7 +123,6 @@ func newSession(cfg progress.Config, stream Stream) *Session {
 		ledger:   newLedger(stream.Start.Confirmed),
 		tables:   make(map[uint32]*table),
 	}
-	s.leaving.Store(stream.Leaving)
 	s.stream.Previous = nil // sessions must not form a chain
 	if stream.Previous != nil {
 		s.adopt(stream.Previous)
@@ -147,7 +142,7 @@ func (s *Session) begin(ctx context.Context) error {
 			return found.Problems
 		}
 	}
-	if s.cfg.Recover && !s.stream.ungated {
+	if s.cfg.Recover {
 		now, err := pinnedsql.CurrentLSN(ctx, s.link.conn)
 		if err != nil {
 			return err
@@ -158,7 +153,7 @@ func (s *Session) begin(ctx context.Context) error {
 	if err == nil {
 		s.filter.load(rows, s.stream.Start.SystemID)
 		rows = withoutDropped(rows)
-		if !s.Past(s.stream.Start.Confirmed) {
+		if !s.past(s.stream.Start.Confirmed) {
 			err := s.onCatalog(ctx, func(ctx context.Context) error { return s.filter.loadPartitions(ctx, s.link.conn, s.cfg.Name) })
 			if err != nil {
 				return err
@@ -192,16 +187,16 @@ func (s *Session) Close() {
 	}
 }
 
-// Past reports whether a stream from this position has nothing that was polled.
-func (s *Session) Past(confirmed pglogrepl.LSN) bool { return confirmed >= s.filter.until }
+// past reports whether a stream from this position has nothing that was polled.
+func (s *Session) past(confirmed pglogrepl.LSN) bool { return confirmed >= s.filter.until }
 
 // tracksRows reports whether the session keeps a cursor for each table.
-func (s *Session) tracksRows() bool { return s.cfg.Recover || s.leaving.Load() }
+func (s *Session) tracksRows() bool { return s.cfg.Recover || s.stream.Leaving }
 
 // Delivered notes a row of the transaction that committed at commit, and reports whether polling
 // has already delivered it. After ErrOlderRows, the caller must call RecoverOlderRows.
 func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) (bool, error) {
-	if !s.tracksRows() && s.Past(commit) {
+	if !s.tracksRows() && s.past(commit) {
 		return false, nil
 	}
 	position, numbered := s.filter.position(rel, values)
@@ -220,7 +215,7 @@ func (s *Session) Delivered(rel *schema.Relation, values []schema.Datum, commit 
 // WasPolled reports whether polling has delivered a row that the stream will not send. Unlike Delivered, it does not
 // note the row: if its table were tracked later, the cursor would cover an event that Kafka has never received.
 func (s *Session) WasPolled(rel *schema.Relation, values []schema.Datum, commit pglogrepl.LSN) bool {
-	if s.Past(commit) {
+	if s.past(commit) {
 		return false
 	}
 	position, numbered := s.filter.position(rel, values)

@@ -14,7 +14,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -162,28 +161,4 @@ func writtenSince(ctx context.Context, conn *pgx.Conn, t *cursor.Table, row *pro
 	// Dead rows may keep one step from searching all pruned positions. A needless recovery loses nothing.
 	_, rest, err := t.SearchDown(ctx, conn, wide, "true")
 	return len(rest) > 0, err
-}
-
-// Describe returns the Stream that reads the relay's slot now, for a caller that did not start it.
-func Describe(ctx context.Context, shared progress.Config) (Stream, error) {
-	cfg := config{Config: shared}
-	return pgsession.Query(ctx, cfg.Dial, pinnedsql.Timeout, cfg.describeStream)
-}
-
-func (c *config) describeStream(ctx context.Context, conn *pgx.Conn) (stream Stream, _ error) {
-	slot, unusable, err := c.readSlot(ctx, conn)
-	if err != nil {
-		return stream, err
-	}
-	if unusable != "" || !slot.Active {
-		return stream, replication.Transient.Problem("stream_ended", "no stream is reading replication slot %q", c.Name)
-	}
-	stream.ungated = true // the caller would not know what to do about ErrOlderRows
-	stream.Slot, stream.Start.Confirmed = *slot, pglogrepl.LSN(slot.ConfirmedFlushLSN)
-	err = conn.QueryRow(ctx, `SELECT system_identifier::text, timeline_id FROM pg_control_system(), pg_control_checkpoint()`).
-		Scan(&stream.Start.SystemID, &stream.Start.Timeline)
-	if err != nil {
-		return stream, fmt.Errorf("identify the server: %w", err)
-	}
-	return stream, nil
 }

@@ -165,7 +165,7 @@ func (s *Session) checkNumbering(ctx context.Context, t *table) (*cursor.Observa
 		t.rebase(seen.Last)
 	case t.cursor.Anchor != nil && !seen.HasAnchor():
 		t.warning = errors.New(progress.AnchorDeleted(t.numbered))
-	case t.based && !t.expectsRows() && s.Past(s.ledger.confirmed()): // until then, the filter needs the polled positions
+	case t.based && !t.expectsRows() && s.past(s.ledger.confirmed()): // until then, the filter needs the polled positions
 		vacated := t.cursor.Vacated()
 		err = s.vacate(ctx, t, seen)
 		if t.cursor.Vacated() > vacated { // with older statistics, a recovery would take these deletions for evidence of a loss

@@ -17,7 +17,7 @@ type Shape struct {
 	Omitted  dbstate.Omitted
 }
 
-// ShapeReporter is an optional interface of a polling.Reporter, for settings that the released polling.Config has no field for.
+// ShapeReporter is an optional interface of a polling.Reporter, for settings that the released progress.Config has no field for.
 type ShapeReporter interface {
 	// Publication is that of the stream which polling stands in for, or "" in polling mode.
 	Publication() string

@@ -81,18 +81,6 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 	return survey, nil
 }
 
-// AllReady returns the outbox tables, or everything that is wrong with any of them, with the remedies.
-func AllReady(ctx context.Context, conn *pgx.Conn, c *progress.Config) ([]*Table, error) {
-	survey, err := Outboxes(ctx, conn, c)
-	if err == nil {
-		err = survey.Problems
-	}
-	if err != nil {
-		return nil, err
-	}
-	return survey.Ready, nil
-}
-
 // storedTables is what the progress table says besides the progress of the outbox tables.
 type storedTables struct {
 	orphans []progress.Listing // exist, but are not outbox tables

@@ -12,7 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // Progress locates the progress table of relays that poll or use -slot.recover.
@@ -49,7 +48,7 @@ func (p Progress) Load(ctx context.Context, conn *pgx.Conn, relays []string) (Pr
 }
 
 // IsCurrent reports whether the relay keeps the row's positions up to date. Otherwise only the slot records what was delivered.
-func IsCurrent(row progress.Row) bool { return row.Mode == string(polling.Polls) || row.Checkpointed }
+func IsCurrent(row progress.Row) bool { return row.Mode == string(progress.Polls) || row.Checkpointed }
 
 // InferredUntil returns the position up to which a current row may cover rows that were never
 // acknowledged. It is at least 0, because a relay reads only higher positions.
@@ -57,7 +56,7 @@ func InferredUntil(row progress.Row) int64 {
 	switch {
 	case row.State.AckedAbove != nil:
 		return max(0, *row.State.AckedAbove)
-	case row.Mode == string(polling.Streams): // an earlier release keeps this checkpoint
+	case row.Mode == string(progress.Streams): // an earlier release keeps this checkpoint
 		return math.MaxInt64
 	}
 	return 0

@@ -20,10 +20,10 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // Program is the name of the pruner's executable.
@@ -92,9 +92,9 @@ func (s *Settings) declareProof(g *options.Group) {
 	p := &s.Prune
 	g.List(&s.slots, "slot.name", []string{sharedfile.DefaultSlot}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{sharedfile.DefaultPublication}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
-	options.Parsed(g, &p.Progress.Table, "progress.table", polling.DefaultProgress.String(),
+	options.Parsed(g, &p.Progress.Table, "progress.table", progress.DefaultProgress.String(),
 		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", replication.ParseName, options.Identifier())
-	g.String(&p.Progress.Column, "table.field.position", polling.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
+	g.String(&p.Progress.Column, "table.field.position", progress.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
 	options.Parsed(g, &p.State, "state.table", install.DefaultState.String(), "`table` that stores the pruner's state", replication.ParseName, options.Identifier())
 	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))
 	options.Parsed(g, &p.AssumeBefore, "assume.relayed.before", "",

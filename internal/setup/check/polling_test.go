@@ -3,8 +3,8 @@ package check_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 
 // A relay needs what the mode needs that it starts in, until it has changed to the one
@@ -15,7 +15,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 	slot := r.config.Replication.Slot
 	r.db.Exec(t, "SELECT pg_create_logical_replication_slot('"+slot+"', 'pgoutput')")
 	r.track(t)
-	r.config.Mode = polling.Polls
+	r.config.Mode = progress.Polls
 	if report := r.run(t); len(find(report, "postgresql.start")) != 1 {
 		t.Errorf("a start is not foreseen:\n%s", text(t, report))
 	}
@@ -29,7 +29,7 @@ func TestChangeOfModeNeedsBothSides(t *testing.T) {
 		t.Errorf("polling needs no publication:\n%s", text(t, report))
 	}
 
-	r.config.Mode, r.config.Replication.CreateSlot = polling.Streams, false
+	r.config.Mode, r.config.Replication.CreateSlot = progress.Streams, false
 	r.db.Exec(t, "CREATE PUBLICATION outbox_relay FOR TABLE public.outbox WITH (publish = 'insert')")
 	r.db.Exec(t, "SELECT pg_drop_replication_slot('"+slot+"')")
 	if report := r.run(t); report.ExitCode != 0 || len(find(report, "postgresql.mode")) != 1 {

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -57,7 +57,7 @@ func newRig(t *testing.T, server *pgserver.Server) *rig {
 		return pgx.ParseConfig(strings.Replace(r.db.DSN, "postgres@", r.role+"@", 1))
 	}
 	c := &r.config.Replication
-	r.config.Mode, r.config.Polling = polling.Streams, &polling.Config{Name: c.Slot, Progress: polling.DefaultProgress, Position: polling.DefaultPosition, Tables: &c.Tables, Dial: c.Dial}
+	r.config.Mode, r.config.Polling = progress.Streams, &progress.Config{Name: c.Slot, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Tables: &c.Tables, Dial: c.Dial}
 	return r
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -77,7 +76,7 @@ func selectionOptions(chosen replication.Selection) string {
 
 func (n *notes) dueSnapshots(ctx context.Context, conn *pgx.Conn, tables *source.Tables) ([]dueSnapshot, error) {
 	switch {
-	case n.state.Current() != polling.Polls:
+	case n.state.Current() != progress.Polls:
 		return n.streamSnapshots(), nil
 	case n.Polling.Before && tables != nil: // also before a switch to replication, which takes no snapshot of its own
 		return n.pollingSnapshots(ctx, conn, tables.Shapes)

@@ -7,9 +7,9 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -18,11 +18,11 @@ const aboutSnapshot = "postgresql.snapshot"
 var misspelled = replication.Selection{Where: "sentAt IS NULL"}
 
 // newSnapshotRig has one row, and has never been started.
-func newSnapshotRig(t *testing.T, mode polling.Mode) *rig {
+func newSnapshotRig(t *testing.T, mode progress.Mode) *rig {
 	t.Helper()
 	r := newRig(t, nil)
 	r.db.Exec(t, "GRANT SELECT ON outbox TO "+r.role+"; INSERT INTO outbox VALUES (gen_random_uuid(), 'Order', '1', 'Created', '{}')")
-	if r.config.Mode = mode; mode == polling.Polls {
+	if r.config.Mode = mode; mode == progress.Polls {
 		r.track(t)
 	}
 	return r
@@ -44,7 +44,7 @@ func expectNoSnapshot(t *testing.T, report check.Report) {
 
 func TestSelectionOfADueSnapshot(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []polling.Mode{polling.Streams, polling.Polls} {
+	for _, mode := range []progress.Mode{progress.Streams, progress.Polls} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
 			r := newSnapshotRig(t, mode)
@@ -65,7 +65,7 @@ func TestSelectionOfADueSnapshot(t *testing.T) {
 
 func TestSelectionBehindALockIsAWarning(t *testing.T) {
 	t.Parallel()
-	r := newSnapshotRig(t, polling.Streams)
+	r := newSnapshotRig(t, progress.Streams)
 	r.db.Exec(t, "CREATE TABLE sent (id uuid); GRANT SELECT ON sent TO "+r.role)
 	if _, err := r.db.Connect(t).Exec(t.Context(), "BEGIN; LOCK sent"); err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestSelectionBehindALockIsAWarning(t *testing.T) {
 
 func TestSelectionAfterPollingHasStarted(t *testing.T) {
 	t.Parallel()
-	r := newSnapshotRig(t, polling.Polls)
+	r := newSnapshotRig(t, progress.Polls)
 	r.db.Exec(t, "UPDATE outbox_relay SET fresh = false")
 	expectNoSnapshot(t, r.runWithSnapshot(t, start.Initial, misspelled))
 
@@ -93,7 +93,7 @@ func TestSelectionAfterPollingHasStarted(t *testing.T) {
 // With snapshot.mode=always, a standby reads a snapshot when it takes over.
 func TestSelectionBesideALeader(t *testing.T) {
 	t.Parallel()
-	r := newSnapshotRig(t, polling.Streams)
+	r := newSnapshotRig(t, progress.Streams)
 	slot := r.config.Replication.Slot
 	r.db.Exec(t, "SELECT pg_create_logical_replication_slot('"+slot+"', 'pgoutput')")
 	config, err := pgconn.ParseConfig(r.db.DSN)
