@@ -3,7 +3,6 @@ package router_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -23,7 +22,8 @@ func TestColumnTypesThatChangedInDebezium38(t *testing.T) {
 	} {
 		o := router.DefaultOptions()
 		o.ValueConverter, o.AdditionalPlacement = jsonPlain, "bit:envelope,varbit:envelope,enums:envelope"
-		r, err := router.NewWithRules(o, recordrules.Rules{Debezium38: debezium38})
+		o.Types.Debezium38 = debezium38
+		r, err := router.New(o)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func (s *settings) expandAroundPayload(content []byte) (_ *schema.Schema, _ sche
 	if err != nil {
 		return nil, schema.Value{}, false
 	}
-	inferred, v, why := s.message.expand(others)
+	inferred, v, why := s.message.Expand(others)
 	if why != "" {
 		return nil, schema.Value{}, false
 	}

@@ -39,8 +39,8 @@ func (r *Router) RouteMessage(content []byte, nowMs int64, rec *Record) error {
 	if !utf8.Valid(content) {
 		return errors.New("the message content is not UTF-8")
 	}
-	s, v, why := r.settings.message.expand(content)
-	if rules := r.settings.rules; (why != "" && rules.Embed) || (rules.EmbedAll && !r.settings.hasTextPayload(s)) {
+	s, v, why := r.settings.message.Expand(content)
+	if (why != "" && r.settings.Embed) || (r.settings.EmbedAll && !r.settings.hasTextPayload(s)) {
 		if around, fields, ok := r.settings.expandAroundPayload(content); ok {
 			s, v, why = around, fields, ""
 		}

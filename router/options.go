@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -34,6 +33,9 @@ type Options struct {
 	JSONPayloadNull       string // table.json.payload.null.behavior: ignore, optional_bytes
 	JSONPayloadEmptyArray string // table.json.payload.empty.array.behavior: ignore, optional_string
 	FieldNameAdjustment   string // field.name.adjustment.mode of the transform: none, avro, avro_unicode
+
+	Embed    bool // expand.json.failure=embed
+	EmbedAll bool // with Embed: also embed the payloads that could be expanded
 
 	OpInvalidBehavior string // table.op.invalid.behavior: warn, error, fatal
 
@@ -101,34 +103,33 @@ func (o *Options) Columns() schema.Columns {
 // Validate reports every mistake in the options at once, each with the option's
 // name, also those that Debezium finds only at the first record.
 func (o *Options) Validate() error {
-	_, err := compile(*o, recordrules.Rules{})
+	_, err := compile(*o)
 	return err
 }
 
 // Enveloped reports whether a column is placed in an envelope, which the values then are.
 func (o *Options) Enveloped() bool {
-	s, err := compile(*o, recordrules.Rules{})
+	s, err := compile(*o)
 	return err == nil && s.enveloped
 }
 
 // settings are Options made ready for use.
 type settings struct {
 	Options
-	rules         recordrules.Rules
 	additional    []placement
 	ignoreMissing bool
 	enveloped     bool // at least one column is placed in the envelope
 	onUpdate      string
 	topics        *topics
-	expander      *expander // nil unless payloads are expanded
-	message       expander  // of the messages that stand for rows
+	expander      *schema.Expander // nil unless payloads are expanded
+	message       schema.Expander  // of the messages that stand for rows
 	context       []Header
 }
 
 // compile checks the options and prepares what can be prepared.
-func compile(o Options, rules recordrules.Rules) (*settings, error) {
-	s := &settings{Options: o, rules: rules}
-	s.message = expander{schema.Expander{NullAsBytes: o.MessageFieldsNull, MaxRecordBytes: o.MaxRecordBytes}, rules}
+func compile(o Options) (*settings, error) {
+	s := &settings{Options: o}
+	s.message = schema.Expander{NullAsBytes: o.MessageFieldsNull, Debezium38: o.Types.Debezium38, MaxRecordBytes: o.MaxRecordBytes}
 	var errs []error
 	for _, name := range []struct{ option, value string }{
 		{"table.field.event.id", o.EventID}, {"table.field.event.key", o.EventKey},
@@ -151,7 +152,7 @@ func compile(o Options, rules recordrules.Rules) (*settings, error) {
 	s.ignoreMissing = missing == "ignore"
 	s.onUpdate, err = choose("table.op.invalid.behavior", o.OpInvalidBehavior)
 	errs = append(errs, err)
-	s.expander, err = o.expander(rules)
+	s.expander, err = o.expander()
 	_, errColumns := choose("column.name.adjustment.mode", o.ColumnNameAdjustment)
 	_, errSchemas := choose("schema.name.adjustment.mode", o.SchemaNameAdjustment)
 	errs = append(errs, err, errColumns, errSchemas, o.checkConverters(), o.Types.Validate())
@@ -183,21 +184,21 @@ func (o *Options) contextHeaders() ([]Header, error) {
 }
 
 // expander prepares JSON expansion, or returns nil if it is off.
-func (o *Options) expander(rules recordrules.Rules) (*expander, error) {
+func (o *Options) expander() (*schema.Expander, error) {
 	null, errNull := choose("table.json.payload.null.behavior", o.JSONPayloadNull)
 	empty, errEmpty := choose("table.json.payload.empty.array.behavior", o.JSONPayloadEmptyArray)
 	names, errNames := choose("field.name.adjustment.mode", o.FieldNameAdjustment)
 	if err := errors.Join(errNull, errEmpty, errNames); err != nil || !o.ExpandJSONPayload {
 		return nil, err
 	}
-	x := schema.Expander{
+	return &schema.Expander{
 		PayloadColumnName: o.EventPayload,
 		NullAsBytes:       null == "optional_bytes",
 		EmptyAsStrings:    empty == "optional_string",
 		AdjustFieldName:   fieldNamers[names],
+		Debezium38:        o.Types.Debezium38,
 		MaxRecordBytes:    o.MaxRecordBytes,
-	}
-	return &expander{x, rules}, nil
+	}, nil
 }
 
 func (o *Options) checkConverters() error {

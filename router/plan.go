@@ -137,7 +137,7 @@ func (p *Plan) bindValue(r *Router) error {
 	}
 	p.value = valueWriter{
 		payload: f, conv: o.ValueConverter, tombstone: o.RouteTombstoneOnEmptyPayload,
-		expander: r.settings.expander, interner: &r.interner,
+		expander: r.settings.expander, embed: r.settings.Embed, embedAll: r.settings.EmbedAll, interner: &r.interner,
 		encoders: map[*schema.Schema]*schema.Encoder{},
 	}
 	if r.settings.enveloped {

@@ -166,12 +166,13 @@ func (f *field) value(values []schema.Datum, rec *Record) (schema.Value, error) 
 // valueWriter turns the payload column into the record's value, by way of JSON
 // expansion and the envelope where they are asked for.
 type valueWriter struct {
-	payload   field
-	conv      schema.Converter
-	tombstone bool // route.tombstone.on.empty.payload
-	expander  *expander
-	interner  *schema.Interner
-	envelope  *envelope
+	payload         field
+	conv            schema.Converter
+	tombstone       bool // route.tombstone.on.empty.payload
+	expander        *schema.Expander
+	embed, embedAll bool // as in Options
+	interner        *schema.Interner
+	envelope        *envelope
 
 	// encoders are those that were bound before, by their schemas.
 	encoders map[*schema.Schema]*schema.Encoder
@@ -236,11 +237,11 @@ func (w *valueWriter) expand(s *schema.Schema, v schema.Value, rec *Record) (*sc
 		rec.Unexpanded = schema.NotText
 		return s, v
 	}
-	if w.expander.rules.EmbedAll && embeddable(v.Bytes) {
+	if w.embedAll && embeddable(v.Bytes) {
 		return s, embedded(v.Bytes)
 	}
-	inferred, expanded, why := w.expander.expand(v.Bytes)
-	if why != "" && w.expander.rules.Embed && embeddable(v.Bytes) {
+	inferred, expanded, why := w.expander.Expand(v.Bytes)
+	if why != "" && w.embed && embeddable(v.Bytes) {
 		return s, embedded(v.Bytes)
 	}
 	if rec.Unexpanded = why; why != "" {
@@ -321,7 +322,7 @@ func (p *Plan) bindKey() (*keyWriter, error) {
 	s := &schema.Schema{Type: schema.TypeStruct, Name: p.settings.schemaName(p.rel) + ".Key"}
 	w := &keyWriter{}
 	for _, i := range p.rel.PrimaryKey() {
-		codec, err := p.settings.codec(&p.rel.Columns[i])
+		codec, err := schema.Bind(&p.rel.Columns[i], p.settings.Types)
 		if err != nil {
 			return nil, err
 		}

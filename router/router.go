@@ -8,7 +8,6 @@ package router
 import (
 	"fmt"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -25,11 +24,8 @@ type Router struct {
 
 // New checks the options and returns a Router. The error joins every mistake,
 // as Options.Validate does.
-func New(o Options) (*Router, error) { return NewWithRules(o, recordrules.Rules{}) }
-
-// NewWithRules is New under the relay's rules. It is meant only for this module.
-func NewWithRules(o Options, rules recordrules.Rules) (*Router, error) {
-	compiled, err := compile(o, rules)
+func New(o Options) (*Router, error) {
+	compiled, err := compile(o)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +92,7 @@ func (s *settings) column(rel *schema.Relation, name string) (field, error) {
 	if i < 0 {
 		return field{}, fmt.Errorf("there is no column %q", name)
 	}
-	codec, err := s.codec(&rel.Columns[i])
+	codec, err := schema.Bind(&rel.Columns[i], s.Types)
 	if err != nil {
 		return field{}, err
 	}

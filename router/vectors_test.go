@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -33,7 +32,7 @@ type vector struct {
 	Columns    []vectorColumn    `json:"columns"`
 	Expect     expectation       `json:"expect"`
 
-	rules       recordrules.Rules
+	debezium38  bool
 	withoutAvro bool // no Avro result was recorded
 }
 
@@ -105,7 +104,7 @@ func TestVectorsOfDebezium38(t *testing.T) {
 		vectors = append(slices.DeleteFunc(vectors, func(v *vector) bool { return v.N == changed.N }), changed)
 	}
 	for _, v := range vectors {
-		v.rules.Debezium38 = true
+		v.debezium38 = true
 	}
 	replay(t, vectors)
 }
@@ -179,7 +178,8 @@ func (v *vector) route(s setup, rec *router.Record) (o outcome) {
 		return o
 	}
 	opts.KeyConverter, opts.ValueConverter, opts.HeaderConverter = s.keys, s.values, s.head
-	r, err := router.NewWithRules(opts, v.rules)
+	opts.Types.Debezium38 = v.debezium38
+	r, err := router.New(opts)
 	if err != nil {
 		o.configErr = err
 		return o

@@ -9,7 +9,7 @@ import (
 )
 
 // arrayKind is an array of elem's type.
-func (o typeRules) arrayKind(col, elem *Column) (kind, error) {
+func (o TypeOptions) arrayKind(col, elem *Column) (kind, error) {
 	switch elem.TypeOID {
 	case oidMoney, pgtype.NameOID, pgtype.IntervalOID, pgtype.VarbitOID, pgtype.XMLOID, pgtype.PointOID: // also with include.unknown.datatypes
 		return kind{}, &UnsupportedError{Column: col.Name, Type: col.TypeText(), Omitted: true}
@@ -45,7 +45,7 @@ func (o typeRules) arrayKind(col, elem *Column) (kind, error) {
 
 // elementKind is what an array's elements are: Debezium does not know a domain's
 // base type there.
-func (o typeRules) elementKind(elem *Column) (kind, error) {
+func (o TypeOptions) elementKind(elem *Column) (kind, error) {
 	if elem.Type != nil && elem.Type.Base != nil {
 		return o.unknownKind(elem)
 	}

@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"strings"
-
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
-)
+import "strings"
 
 // Expander turns a JSON payload into a value with an inferred schema:
 // table.expand.json.payload.
@@ -13,6 +9,7 @@ type Expander struct {
 	EmptyAsStrings    bool // table.json.payload.empty.array.behavior=optional_string
 	AdjustFieldName   func(string) string
 	PayloadColumnName string // names the inferred schema
+	Debezium38        bool   // debezium.compatibility=3.8: infer schemas as that release does
 
 	// MaxRecordBytes stops an expansion that is far too large for a record of this size.
 	// 0 means no limit.
@@ -25,7 +22,6 @@ type expansion struct {
 	budget budget
 	quoted []byte // scratch space
 
-	debezium38   bool
 	fieldIndexes map[*Schema]fieldIndex // of the wide structs that widen has searched
 	unplaced     int                    // members that convert has found no field for
 }
@@ -45,15 +41,10 @@ const (
 // Expand infers a schema from a payload and converts it. If it fails, the text
 // is sent as it is, with its column's schema.
 func (x *Expander) Expand(text []byte) (*Schema, Value, Unexpanded) {
-	return x.ExpandWithRules(text, recordrules.Rules{})
-}
-
-// ExpandWithRules is Expand under the relay's rules. It is meant only for this module.
-func (x *Expander) ExpandWithRules(text []byte, rules recordrules.Rules) (*Schema, Value, Unexpanded) {
 	if len(text) == 0 || text[0] != '{' && text[0] != '[' {
 		return nil, Value{}, NotObject
 	}
-	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes), debezium38: rules.Debezium38}
+	e := expansion{Expander: x, budget: newBudget(x.MaxRecordBytes)}
 	s, v, why := e.run(text)
 	if e.budget.exceeded() {
 		return nil, Value{}, TooLarge
@@ -72,7 +63,7 @@ func (x *expansion) run(text []byte) (*Schema, Value, Unexpanded) {
 	}
 	var s *Schema
 	var ok bool
-	if !x.debezium38 {
+	if !x.Debezium38 {
 		s, ok = x.infer(x.PayloadColumnName, &v)
 		if !ok || !x.convert(&v, s) {
 			return nil, Value{}, NotUniform

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -101,7 +100,8 @@ func TestExpansionLimits(t *testing.T) {
 		if why != test.want || why == "" && string(out) != test.payload {
 			t.Errorf("%s: got %d bytes and %q, want %q", name, len(out), why, test.want)
 		}
-		_, _, why = x.ExpandWithRules([]byte(test.payload), recordrules.Rules{Debezium38: true})
+		x.Debezium38 = true
+		_, _, why = x.Expand([]byte(test.payload))
 		if why != test.want {
 			t.Errorf("%s, as Debezium 3.8: got %q, want %q", name, why, test.want)
 		}

@@ -78,7 +78,7 @@ func (x *expansion) widenArray(s *Schema, path string, items []Value) (ok bool) 
 		}
 		showsType = showsType || !x.omits(&items[i])
 	}
-	if x.debezium38 { // it rejects [null] even if a sibling array shows the type
+	if x.Debezium38 { // it rejects [null] even if a sibling array shows the type
 		return showsType
 	}
 	return s.Items != nil

@@ -20,6 +20,7 @@ type TypeOptions struct {
 	IntervalHandling    string // interval.handling.mode
 	MoneyFractionDigits int    // money.fraction.digits: 2 in Debezium
 	IncludeUnknown      bool   // include.unknown.datatypes
+	Debezium38          bool   // debezium.compatibility=3.8: use that release's schemas
 }
 
 // Choices are the values that each enumeration can have, by its option; the default is the first.
@@ -85,7 +86,7 @@ var simpleKinds = map[uint32]kind{
 }
 
 // kindOf decides what a column's values are.
-func (o typeRules) kindOf(col *Column) (kind, error) {
+func (o TypeOptions) kindOf(col *Column) (kind, error) {
 	if k, ok := simpleKinds[col.TypeOID]; ok {
 		return k, nil
 	}
@@ -125,7 +126,7 @@ func (o typeRules) kindOf(col *Column) (kind, error) {
 
 // userKind is a type that an extension or a user made, as far as the catalog
 // told about it.
-func (o typeRules) userKind(col *Column) (kind, error) {
+func (o TypeOptions) userKind(col *Column) (kind, error) {
 	t := col.Type
 	switch {
 	case t == nil:
@@ -197,9 +198,7 @@ type Codec struct {
 
 // Bind chooses the Codec for a column. It fails, naming the column and its type,
 // if records could not be what Debezium sends for that type.
-func Bind(col *Column, opt TypeOptions) (*Codec, error) { return typeRules{TypeOptions: opt}.bind(col) }
-
-func (o typeRules) bind(col *Column) (*Codec, error) {
+func Bind(col *Column, o TypeOptions) (*Codec, error) {
 	if col.Codec != nil {
 		return col.Codec, nil
 	}

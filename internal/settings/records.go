@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
@@ -156,6 +155,7 @@ func (s *Settings) checkHeaders() error {
 func (s *Settings) checkRouter() error {
 	o := &s.Router
 	o.KeyConverter, o.ValueConverter, o.HeaderConverter = s.converters[0].schema(), s.converters[1].schema(), s.converters[2].schema()
+	o.Types.Debezium38, o.Embed = s.compatibility == "3.8", s.expandFailure == "embed"
 	s.Relay.Errors.FailUnexpanded = s.expandFailure == "fail"
 	if err := errors.Join(o.Validate(), s.checkEmbed()); err != nil {
 		return err
@@ -170,14 +170,9 @@ func (s *Settings) checkRouter() error {
 	return nil
 }
 
-// recordRules are the options that router.Options has no field for.
-func (s *Settings) recordRules() recordrules.Rules {
-	return recordrules.Rules{Debezium38: s.compatibility == "3.8", Embed: s.expandFailure == "embed"}
-}
-
 // checkEmbed rejects expand.json.failure=embed for converters that need a schema, which an embedded payload lacks.
 func (s *Settings) checkEmbed() error {
-	if values := s.Router.ValueConverter; !s.recordRules().Embed || (values.Name == "json" && !values.SchemasEnable) {
+	if values := s.Router.ValueConverter; !s.Router.Embed || (values.Name == "json" && !values.SchemasEnable) {
 		return nil
 	}
 	return fmt.Errorf("expand.json.failure: embed requires %s and %s",

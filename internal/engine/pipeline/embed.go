@@ -9,7 +9,7 @@ import (
 // the record too large. It runs after the transforms, because those add and drop headers, and an expansion that fits
 // must keep its bytes.
 func (o *Options) embedIfTooLarge(rec *router.Record, e *event) {
-	if !o.Rules.Embed || o.fits(rec) {
+	if !o.Routing.Embed || o.fits(rec) {
 		return
 	}
 	embedded := *rec
@@ -26,12 +26,12 @@ func (o *Options) fits(rec *router.Record) bool {
 
 // embeddedValue routes an event again, with a router that expands no payload.
 func (o *Options) embeddedValue(e *event) ([]byte, error) {
-	routing, rules := o.Routing, o.Rules
+	routing := o.Routing
 	if e.table != nil {
 		routing = e.table.routing
 	}
-	rules.EmbedAll = true
-	embedding, err := router.NewWithRules(routing, rules)
+	routing.EmbedAll = true
+	embedding, err := router.New(routing)
 	if err != nil {
 		return nil, err
 	}

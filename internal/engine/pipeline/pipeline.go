@@ -8,7 +8,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/recordrules"
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -19,7 +18,6 @@ import (
 type Options struct {
 	Router         *router.Router
 	Routing        router.Options             // from which Router was built
-	Rules          recordrules.Rules          // likewise
 	MaxRequestSize int                        // as the producer enforces it
 	ExcludeColumns replication.List           // column.exclude.list
 	Unavailable    []byte                     // unavailable.value.placeholder
@@ -40,7 +38,7 @@ type Errors struct {
 // WithRouting returns a copy of the options with a new router.
 func (o Options) WithRouting(routing router.Options) (_ Options, err error) {
 	o.Routing = routing
-	o.Router, err = router.NewWithRules(routing, o.Rules)
+	o.Router, err = router.New(routing)
 	return o, err
 }
 
