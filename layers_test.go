@@ -37,7 +37,7 @@ var layers = [][]string{
 	{"internal/progress/cursor"},
 	{"internal/progress/pinnedsql", "internal/postgres/snapshotsql", "internal/process", "router/registry"},
 	{"internal/config", "router/kafka"},
-	{"internal/process/daemon", "internal/kafka/receipt", "internal/kafka/recordsize"},
+	{"internal/process/daemon", "internal/kafka/receipt"},
 	{"replication", "router"},
 	{"internal/postgres/slotguard"},
 	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},

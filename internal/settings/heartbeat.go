@@ -116,7 +116,8 @@ func (s *Settings) NewHeartbeatService(feed *relay.Relay, registerer prometheus.
 		return status.Ready && status.State == health.PhaseStreaming
 	}
 	service.Acked = feed.HeartbeatAcked
-	service.Kafka, service.Brokers, service.Dial, service.Log = s.Kafka, s.brokers, database.Dial, log
+	service.Kafka, service.Dial, service.Log = s.Kafka, database.Dial, log
+	service.Kafka.Brokers = s.brokers
 	service.Metrics = heartbeat.NewMetrics(registerer, database.Slot)
 
 	unregistered := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "heartbeat_schema_requests_total"}, []string{"result"})

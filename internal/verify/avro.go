@@ -8,7 +8,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/kafka/registryview"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -24,7 +23,7 @@ type avroSchemas struct {
 
 // avroSide has the schemas of either the keys or the values.
 type avroSide struct {
-	registryview.Converter
+	*registry.View
 	isKey       bool
 	fingerprint func(text string) fingerprint
 
@@ -49,7 +48,7 @@ func newAvroSchemas(r *registry.Registry, envelope Envelope) *avroSchemas {
 	if r == nil {
 		return nil
 	}
-	key, value := registryview.Of(r)
+	key, value := r.Views()
 	s := &avroSchemas{registry: r}
 	if key != nil {
 		s.key = newAvroSide(key, NoEnvelope)
@@ -61,9 +60,9 @@ func newAvroSchemas(r *registry.Registry, envelope Envelope) *avroSchemas {
 	return s
 }
 
-func newAvroSide(converter registryview.Converter, envelope Envelope) *avroSide {
+func newAvroSide(view *registry.View, envelope Envelope) *avroSide {
 	return &avroSide{
-		Converter:    converter,
+		View:         view,
 		fingerprint:  newFingerprinter(envelope).of,
 		byID:         map[uint32]fingerprint{},
 		current:      map[topicSchema]bool{},

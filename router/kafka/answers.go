@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-
-	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 )
 
 // readMail takes in what became of requests.
@@ -239,7 +237,7 @@ func (s *session) tooLarge(p *partition, code sarama.KError, now time.Time) {
 	}
 	p.topic.rejectedBytes, p.topic.reducedUntil = p.batch.bytes, now.Add(s.cfg.MetadataMaxAge)
 	if p.batch.n == 1 {
-		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker rejects this record even in a batch of its own (%d bytes before compression)", p.batch.bytes+recordsize.BatchOverhead))
+		s.refuseBatch(p, codeName(code), fmt.Sprintf("the broker rejects this record even in a batch of its own (%d bytes before compression)", p.batch.bytes+batchOverhead))
 		s.schedule(p, now)
 		return
 	}

@@ -181,7 +181,7 @@ func (s *session) nextQuestion(now time.Time) *question {
 	}
 	if len(names) == 0 { // only the brokers, which the first event will need if the bootstrap servers are down by then
 		return &question{
-			ask:      func(c *conn) (time.Duration, error) { return c.learnBrokers(s.role.Brokers) },
+			ask:      func(c *conn) (time.Duration, error) { return c.learnBrokers(s.cfg.Brokers) },
 			answered: func(time.Time) error { return nil },
 		}
 	}

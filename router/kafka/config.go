@@ -14,7 +14,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/eventhubs"
+	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 )
 
 // Defaults that a zero field of Config stands for; they are the Java
@@ -87,6 +87,11 @@ type Config struct {
 	Security      Security
 	TopicCreation TopicCreation
 	DeadLetters   DeadLetters
+
+	// Brokers is shared with the relay's other Kafka clients. If it is nil, the producer learns them alone.
+	Brokers *brokerlist.List
+	// SingleKey says that all records have the same key, so that a topic needs only one partition.
+	SingleKey bool
 }
 
 // TopicCreation says what becomes of a record for a topic that does not exist.
@@ -118,8 +123,8 @@ func (c Config) withDefaults() Config {
 	c.TopicCreation.ReplicationFactor = cmp.Or(c.TopicCreation.ReplicationFactor, -1)
 	c.DeadLetters.ReplicationFactor = cmp.Or(c.DeadLetters.ReplicationFactor, -1)
 	c.MaxInFlight = cmp.Or(c.MaxInFlight, MaxInFlight)
-	c.MaxRequestSize = eventhubs.MaxRequestSize(c.BootstrapServers, c.MaxRequestSize, DefaultMaxRequestSize)
-	c.MaxIdle = eventhubs.MaxIdle(c.BootstrapServers, c.MaxIdle, DefaultMaxIdle)
+	c.MaxRequestSize = c.RequestLimit()
+	c.MaxIdle = c.idleLimit()
 	c.Security = c.Security.withDefaults()
 	return c
 }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -96,7 +95,7 @@ func (s *session) sendDeadLetter(e *RecordError) {
 	if e.Reason == ReasonTimestamp || m.Timestamp < 0 || m.Timestamp > maxTimestamp {
 		m.Timestamp = now.UnixMilli()
 	}
-	size := recordsize.Of(&m.Record) + d.contextSize(m)
+	size := RecordSize(&m.Record) + d.contextSize(m)
 	if size > maxDeadLetterSize {
 		s.refuseRecord(s.refusalOf(m, d.Topic, nil, ReasonTooLarge, fmt.Sprintf("the dead letter's %d bytes exceed the limit of %d", size, maxDeadLetterSize)))
 		return
@@ -192,7 +191,7 @@ func (d *DeadLetters) contextSize(m *Message) int {
 	const moreHeaders = 4 // bytes for a longer count of headers
 	size := moreHeaders
 	for _, h := range d.contextHeaders(m) {
-		size += recordsize.OfHeader(&h)
+		size += headerSize(&h)
 	}
 	return size
 }

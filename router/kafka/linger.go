@@ -1,18 +1,12 @@
 package kafka
 
-import (
-	"time"
-
-	"github.com/outbox-relay/outbox-relay/internal/kafka/producerrole"
-)
+import "time"
 
 // lingerEnd returns until when a message may wait for others. The time counts from start, unless the message's source
 // knows when its wait began.
 func (s *session) lingerEnd(m *Message, start time.Time) time.Time {
-	if owner, ok := m.Owner.(producerrole.LingeringOwner); ok {
-		if began, known := owner.LingerStart(); known {
-			start = began
-		}
+	if m.LingerStart != nil {
+		start = *m.LingerStart
 	}
 	return start.Add(s.cfg.Linger)
 }

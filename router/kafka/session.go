@@ -6,8 +6,6 @@ import (
 	"math"
 	"sync"
 	"time"
-
-	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 )
 
 // session is one Run, and all that is not yet acknowledged. Run's goroutine owns it and
@@ -54,7 +52,7 @@ func newSession(p *Producer, src Source) *session {
 		topics:    make(map[string]*topic),
 		mail:      newMailbox(),
 		trouble:   trouble{log: p.log, obs: p.obs, state: &p.state, clock: retryClock{timeout: p.cfg.RetryTimeout, since: map[*bool]time.Time{}}},
-		batchCap:  max(1, min(p.cfg.BatchSize, p.requestCap())-recordsize.BatchOverhead),
+		batchCap:  max(1, min(p.cfg.BatchSize, p.requestCap())-batchOverhead),
 	}
 	p.who = p.who.raised() // what the Run before left on its way must not land behind what this one sends
 	p.control.resume()

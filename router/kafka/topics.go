@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-
-	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 )
 
 // quietLookups is how many answers without leaders are not yet worth a word.
@@ -54,7 +52,7 @@ func (s *session) lookedUp(topics []string, meta *sarama.MetadataResponse, now t
 		}
 		s.cluster = *id
 	}
-	s.role.Brokers.Learn(meta.Brokers)
+	s.cfg.Brokers.Learn(meta.Brokers)
 	for _, n := range s.nodes {
 		n.listed = false
 	}
@@ -175,9 +173,9 @@ func (s *session) logAppearance(t *topic, m *sarama.TopicMetadata) {
 
 // checkPartitionCount warns about a topic that something else has created with too few partitions.
 func (s *session) checkPartitionCount(topic string, partitions int) {
-	if want := s.cfg.specOf(topic).partitions; partitions < want && !s.role.SingleKey && !s.isReceipts(topic) {
+	if want := s.cfg.specOf(topic).partitions; partitions < want && !s.cfg.SingleKey && !s.isReceipts(topic) {
 		s.log.Warn().Str("topic", topic).Int("partitions", partitions).Int("configured", want).
-			Str("advice", topicadvice.WhyFewerPartitions).Str("remedy", topicadvice.AddPartitions(s.cfg.BootstrapServers[0], topic, want)).
+			Str("advice", WhyFewerPartitions).Str("remedy", AddPartitionsCommand(s.cfg.BootstrapServers[0], topic, want)).
 			Msg("topic has fewer partitions than topic.creation.default.partitions")
 	}
 }

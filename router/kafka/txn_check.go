@@ -15,7 +15,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 )
 
 const atLeastOnceIntro = "\nTo deliver at least once instead, start with an empty value"
@@ -138,6 +137,14 @@ type TransactionFacts struct {
 	VersionRisk string
 	// RejectedSettings would be omitted when the receipts topic is created. They are name=value pairs, separated by spaces.
 	RejectedSettings string
+	// UnknownSettings are those of the brokers that could not be read.
+	UnknownSettings []UnknownSetting
+}
+
+// UnknownSetting names a setting, and why it could not be read.
+type UnknownSetting struct {
+	Name string
+	Err  error
 }
 
 // CheckTransactions queries a cluster without changing it or fencing a producer.
@@ -152,8 +159,8 @@ func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*Tran
 	facts := &TransactionFacts{ACLs: access.missingACLs(), Brokers: len(access.brokers)}
 	facts.VersionRisk, facts.RejectedSettings = k.conn.versions.transactionRisk(cfg.CompressionType), strings.Join(access.creation.rejected, " ")
 	k.brokers = access.brokers
-	facts.StateReplicas, _ = k.optionalSetting("transaction.state.log.replication.factor")
-	if limit, known := k.optionalSetting("transaction.max.timeout.ms"); known && txn.timeout() > time.Duration(limit)*time.Millisecond {
+	facts.StateReplicas, _ = k.optionalSetting(facts, "transaction.state.log.replication.factor")
+	if limit, known := k.optionalSetting(facts, "transaction.max.timeout.ms"); known && txn.timeout() > time.Duration(limit)*time.Millisecond {
 		facts.Timeout = timeoutTooLong(txn)
 	}
 	switch name := txn.ReceiptsTopic(); {
@@ -176,13 +183,13 @@ func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*Tran
 }
 
 // optionalSetting reads a numeric setting of the brokers. That needs DescribeConfigs on the cluster, which the relay does not.
-func (k *checker) optionalSetting(name string) (value int, known bool) {
+func (k *checker) optionalSetting(facts *TransactionFacts, name string) (value int, known bool) {
 	text, err := k.brokerSetting(name)
 	if err == nil {
 		value, err = strconv.Atoi(text)
 	}
 	if err != nil {
-		skipped.Report(k.ctx, "the brokers' "+name, err)
+		facts.UnknownSettings = append(facts.UnknownSettings, UnknownSetting{name, err})
 		return 0, false
 	}
 	return value, true

@@ -9,7 +9,6 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/router"
 )
 
@@ -35,7 +34,7 @@ func TestRecordSize(t *testing.T) {
 			21 + 2 + 1 + 1 + (3 + 4) + (2 + 1),
 		},
 	} {
-		if got := recordsize.Of(&c.record); got != c.want {
+		if got := RecordSize(&c.record); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -61,7 +60,7 @@ func build(s *session, n *node, messages []*Message) int {
 func newBuilder() (*session, *node) {
 	n := &node{id: 1, addr: "127.0.0.1:1", conn: new(conn)}
 	p := &Producer{cfg: Config{}.withDefaults(), log: zerolog.Nop(), nodes: []*node{n}}
-	s := &session{Producer: p, topics: map[string]*topic{}, batchCap: p.requestCap() - recordsize.BatchOverhead}
+	s := &session{Producer: p, topics: map[string]*topic{}, batchCap: p.requestCap() - batchOverhead}
 	t := s.topicOf("a")
 	t.usable = true
 	for id := range int32(6) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -20,6 +19,8 @@ type Verdict struct {
 	Registry string
 	Subject  string // "" for the registry itself
 	Err      error
+	// UnknownMode is why the registry has not said whether it is in READONLY mode, or nil.
+	UnknownMode error
 }
 
 // Check asks without changing anything: does the registry let this user in, does it take
@@ -27,13 +28,15 @@ type Verdict struct {
 func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, records []router.Record) (out []Verdict) {
 	for _, s := range r.sides() {
 		var subjects []string
+		var unknownMode error
 		err := s.withFailover(func(client *sr.Client) (err error) {
 			if subjects, err = client.Subjects(ctx); err != nil {
 				return describe(err)
 			}
-			return s.writable(ctx, client)
+			unknownMode, err = s.writable(ctx, client)
+			return err
 		})
-		out = append(out, Verdict{s.String(), "", err})
+		out = append(out, Verdict{Registry: s.String(), Err: err, UnknownMode: unknownMode})
 		if err != nil || s.Strategy != Strategies[0] {
 			continue
 		}
@@ -45,7 +48,7 @@ func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, reco
 			}
 			looked++
 			err := s.withFailover(func(client *sr.Client) error { return s.takes(ctx, client, subject, records) })
-			out = append(out, Verdict{s.String(), subject, err})
+			out = append(out, Verdict{Registry: s.String(), Subject: subject, Err: err})
 		}
 	}
 	return out
@@ -53,17 +56,17 @@ func (r *Registry) Check(ctx context.Context, fits func(topic string) bool, reco
 
 // writable reports a registry that takes no schemas for now. One that does not tell is
 // taken for one that does.
-func (s *side) writable(ctx context.Context, client *sr.Client) error {
+func (s *side) writable(ctx context.Context, client *sr.Client) (unknown, err error) {
 	if !s.AutoRegister {
-		return nil
+		return nil, nil
 	}
 	switch mode := client.Mode(ctx)[0]; {
 	case mode.Err != nil:
-		skipped.Report(ctx, "whether "+s.String()+" is in READONLY mode", describe(mode.Err))
+		return describe(mode.Err), nil
 	case mode.Mode == sr.ModeReadOnly:
-		return errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or, if it already has the schema of every event, set auto.register.schemas=false")
+		return nil, errors.New("cannot register schemas: the registry is in READONLY mode; change the mode or, if it already has the schema of every event, set auto.register.schemas=false")
 	}
-	return nil
+	return nil, nil
 }
 
 // takes asks whether a subject has the records' schemas, or would take them.

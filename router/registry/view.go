@@ -6,36 +6,32 @@ import (
 
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
-
-	"github.com/outbox-relay/outbox-relay/internal/kafka/registryview"
 )
 
-func init() {
-	registryview.Of = func(of registryview.Registry) (key, value registryview.Converter) {
-		r := of.(*Registry)
-		return newView(r.key), newView(r.value)
-	}
-}
+// Views gives the commands read access. It returns nil for a converter that uses no registry.
+func (r *Registry) Views() (key, value *View) { return newView(r.key), newView(r.value) }
 
-// maxParsed bounds a view's cache, because each expanded payload can have a schema of its own.
+// maxParsed bounds a View's cache, because each expanded payload can have a schema of its own.
 const maxParsed = 1024
 
-// view implements registryview.Converter.
-type view struct {
+// View is the registry as the key converter or the value converter uses it. It is not safe for concurrent use.
+type View struct {
 	side   *side
 	parsed map[string]*avro.Schema
 }
 
-func newView(s *side) registryview.Converter {
+func newView(s *side) *View {
 	if s == nil {
 		return nil
 	}
-	return &view{side: s, parsed: map[string]*avro.Schema{}}
+	return &View{side: s, parsed: map[string]*avro.Schema{}}
 }
 
-func (v *view) UsesLatest() bool { return v.side.UseLatest && !v.side.AutoRegister }
+// UsesLatest reports that data is written with its subject's latest schema, and not with its own.
+func (v *View) UsesLatest() bool { return v.side.UseLatest && !v.side.AutoRegister }
 
-func (v *view) SchemaByID(ctx context.Context, id uint32) (string, error) {
+// SchemaByID returns "" if the registry answers that it has no such schema.
+func (v *View) SchemaByID(ctx context.Context, id uint32) (string, error) {
 	var found sr.Schema
 	err := v.side.withFailover(func(client *sr.Client) (err error) {
 		switch found, err = client.SchemaByID(ctx, int(id)); {
@@ -52,11 +48,12 @@ func (v *view) SchemaByID(ctx context.Context, id uint32) (string, error) {
 	return found.Schema, nil
 }
 
-func (v *view) Readable(data []byte, schema string) []byte {
+// Readable returns data as a dead letter has it after the registry has rejected its schema.
+func (v *View) Readable(data []byte, schema string) []byte {
 	return readableWith(v.parse, data, schema)
 }
 
-func (v *view) parse(text string) (_ *avro.Schema, err error) {
+func (v *View) parse(text string) (_ *avro.Schema, err error) {
 	if len(v.parsed) >= maxParsed {
 		clear(v.parsed)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/brokerlist"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -33,7 +32,6 @@ type Service struct {
 	Transforms *router.Transforms
 	Registry   *registry.Registry // nil without Avro
 	Kafka      kafka.Config
-	Brokers    *brokerlist.List // shared with the producer of events
 
 	Query string // may be empty
 	Dial  func(context.Context) (*pgx.Conn, error)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/producerrole"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -25,7 +24,7 @@ const restartDelay = 5 * time.Second
 func (s *Service) sendRecords(ctx context.Context) {
 	log := s.Log.With().Str("component", "heartbeat").Logger()
 	failures := logging.NewRepeated(log, "cannot send heartbeats; events are not affected", "sending heartbeats recovered")
-	producer, err := kafka.NewWithRole(producerConfig(s.Kafka), log, noObserver{}, producerrole.Role{Brokers: s.Brokers, SingleKey: true})
+	producer, err := kafka.New(producerConfig(s.Kafka), log, noObserver{})
 	if err != nil {
 		failures.Failed(err)
 		return
@@ -45,6 +44,7 @@ func (s *Service) sendRecords(ctx context.Context) {
 func producerConfig(config kafka.Config) kafka.Config {
 	config.DeadLetters = kafka.DeadLetters{}
 	config.RetryTimeout = 0
+	config.SingleKey = true
 	config.AbandonTimeout = 100 * time.Millisecond
 	return config
 }

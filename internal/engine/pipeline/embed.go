@@ -1,8 +1,8 @@
 package pipeline
 
 import (
-	"github.com/outbox-relay/outbox-relay/internal/kafka/recordsize"
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // embedIfTooLarge gives a record its event's own JSON if expand.json.failure is embed, and only the expansion makes
@@ -21,7 +21,7 @@ func (o *Options) embedIfTooLarge(rec *router.Record, e *event) {
 }
 
 func (o *Options) fits(rec *router.Record) bool {
-	return recordsize.Fits(recordsize.Of(rec), o.MaxRequestSize)
+	return kafka.Fits(kafka.RecordSize(rec), o.MaxRequestSize)
 }
 
 // embeddedValue routes an event again, with a router that expands no payload.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -54,7 +53,7 @@ func (s *headerSample) add(value []byte) {
 }
 
 // sampleColumn reads the first rows of a table. The sample is empty if the table is locked or the role may not read it.
-func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, column string) (headerSample, error) {
+func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, column string, unchecked *skipped) (headerSample, error) {
 	sample := headerSample{column: column}
 	sql := fmt.Sprintf(`SELECT value FROM (SELECT %s::text AS value FROM %s LIMIT %d) first WHERE octet_length(value) <= %d`,
 		replication.Quote(column), replication.Quote(rel.Namespace, rel.Name), sampledRows, sampledBytes)
@@ -66,7 +65,7 @@ func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, col
 		}, sql)
 	})
 	if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege {
-		skipped.Report(ctx, fmt.Sprintf("whether column %s of %s holds valid headers", column, rel), err)
+		unchecked.add(fmt.Sprintf("whether column %s of %s holds valid headers", column, rel), err)
 		return headerSample{column: column}, nil
 	}
 	return sample, err
@@ -74,7 +73,7 @@ func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, col
 
 // findHeaders returns a column that no option uses and that seems to hold headers, or nil. A text column
 // needs a name that says so. For a JSON column, it is also enough that its values are flat objects of strings.
-func findHeaders(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, o router.Options) (found *headerSample, _ error) {
+func findHeaders(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, o router.Options, unchecked *skipped) (found *headerSample, _ error) {
 	used := []string{o.EventID, o.EventKey, o.EventType, o.EventPayload, o.EventSchemaVersion, o.RouteByField, o.TraceField}
 	for placement := range strings.SplitSeq(o.AdditionalPlacement, ",") {
 		column, _, _ := strings.Cut(placement, ":")
@@ -88,7 +87,7 @@ func findHeaders(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, o ro
 		if possible := isJSON || isText && (named || metadata); !possible || slices.Contains(used, c.Name) {
 			continue
 		}
-		sample, err := sampleColumn(ctx, conn, rel, c.Name)
+		sample, err := sampleColumn(ctx, conn, rel, c.Name, unchecked)
 		switch {
 		case err != nil:
 			return nil, err
@@ -103,7 +102,7 @@ func findHeaders(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, o ro
 
 // mapHeaders adds a column of headers to the proposal, unless its values would not be expanded.
 func (m *columnMapping) mapHeaders(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) {
-	switch sample, err := findHeaders(ctx, conn, rel, m.router); {
+	switch sample, err := findHeaders(ctx, conn, rel, m.router, new(skipped)); {
 	case err != nil:
 		m.remarks = append(m.remarks, "a column of headers could not be sampled: "+err.Error())
 	case sample == nil:
@@ -116,8 +115,8 @@ func (m *columnMapping) mapHeaders(ctx context.Context, conn *pgx.Conn, rel *sch
 
 // headers reports headers that would not reach Kafka as such, for the first table that has any.
 func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.RankedTable) error {
-	ctx, unchecked := skipped.Collect(ctx)
-	defer n.notChecked("headers", unchecked)
+	var unchecked skipped
+	defer n.notChecked("headers", &unchecked)
 	var unused string // about a column without values so far
 	for _, t := range tables[:min(len(tables), sampledTables)] {
 		rel, err := replication.DescribeTable(ctx, conn, t.OID)
@@ -128,7 +127,7 @@ func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.Ra
 			continue
 		}
 		configured := n.RouterOptions.EventHeaders != ""
-		sample, err := n.headersOf(ctx, conn, rel)
+		sample, err := n.headersOf(ctx, conn, rel, &unchecked)
 		switch {
 		case err != nil:
 			return err
@@ -153,15 +152,15 @@ func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.Ra
 }
 
 // headersOf samples the configured column, or else a likely one. It returns nil if there is none.
-func (n *notes) headersOf(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) (*headerSample, error) {
+func (n *notes) headersOf(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, unchecked *skipped) (*headerSample, error) {
 	column := n.RouterOptions.EventHeaders
 	if column == "" {
-		return findHeaders(ctx, conn, rel, n.RouterOptions)
+		return findHeaders(ctx, conn, rel, n.RouterOptions, unchecked)
 	}
 	if rel.Index(column) < 0 {
 		return nil, nil
 	}
-	sample, err := sampleColumn(ctx, conn, rel, column)
+	sample, err := sampleColumn(ctx, conn, rel, column, unchecked)
 	return &sample, err
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
@@ -238,7 +237,7 @@ func (n *notes) createCommand(topic string) string {
 	if n.isEventTopic(topic) {
 		counts = n.Kafka.TopicCreation
 	}
-	return "kafka-topics.sh " + topicadvice.CreateArgs(topic, counts.Partitions, counts.ReplicationFactor)
+	return "kafka-topics.sh " + kafka.CreateTopicArgs(topic, counts.Partitions, counts.ReplicationFactor)
 }
 
 // durability compares min.insync.replicas with the replicas.

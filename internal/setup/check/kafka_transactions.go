@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/skipped"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -13,14 +12,15 @@ import (
 // transactions checks the requirements of -transactional.id without fencing a running relay.
 func (n *notes) transactions(ctx context.Context, config kafka.Config) {
 	const check = "transactions"
-	ctx, unchecked := skipped.Collect(ctx)
 	facts, err := kafka.CheckTransactions(ctx, config, n.Transactions)
 	if err != nil {
 		n.fail(check, err)
 		return
 	}
 	n.judge(check, facts.ACLs, "the principal may use transactional id %s and its receipts topic", n.Transactions.ID)
-	n.notChecked(check, unchecked)
+	for _, setting := range facts.UnknownSettings {
+		n.ok(check, "the brokers' %s was not checked: %v", setting.Name, setting.Err)
+	}
 	if facts.VersionRisk != "" {
 		n.warn(check, "", "%s", facts.VersionRisk)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
-	"github.com/outbox-relay/outbox-relay/internal/kafka/topicadvice"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -37,8 +36,8 @@ func (c topicConfig) limit(name string) (value int64, limited bool) {
 // partitionCount warns about an event topic that something else has created with too few partitions.
 func (n *notes) partitionCount(check string, t *kafka.TopicFacts) {
 	if want := n.Kafka.TopicCreation.Partitions; t.Partitions < want && n.isEventTopic(t.Name) {
-		n.warn(check, topicadvice.AddPartitions(n.Kafka.BootstrapServers[0], t.Name, want),
-			"it has fewer partitions (%d) than topic.creation.default.partitions (%d): %s", t.Partitions, want, topicadvice.WhyFewerPartitions)
+		n.warn(check, kafka.AddPartitionsCommand(n.Kafka.BootstrapServers[0], t.Name, want),
+			"it has fewer partitions (%d) than topic.creation.default.partitions (%d): %s", t.Partitions, want, kafka.WhyFewerPartitions)
 	}
 }
 
