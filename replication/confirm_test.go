@@ -74,7 +74,7 @@ func withScriptedStream(t *testing.T, test func(*testing.T, scriptedStream)) {
 		link.walsender.server.clock = serverClock{local: time.Now(), server: time.Now()}
 		link.lease = newLease(link.wire, senderTimeout, link.walsender.server.clock)
 		link.feedback = &feedback{conn: updates, lease: link.lease}
-		stream := link.Stream(nil, Position{Confirmed: startLSN}, 0, nil)
+		stream := link.Stream(nil, Position{Confirmed: startLSN}, nil)
 		defer stream.sql.close()
 		stream.received = receivedLSN
 		test(t, scriptedStream{Stream: stream, t: t, updates: updates, handler: &laggingHandler{confirmed: deliveredLSN}})

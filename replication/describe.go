@@ -15,14 +15,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// describeTimeout bounds a look into the catalog if the stream is stopping, or has no observer to report the wait to.
+// describeTimeout bounds a look into the catalog if the stream is stopping.
 const describeTimeout = 10 * time.Second
 
 // Describe completes a Relation with what pgoutput does not send: which columns
 // are NOT NULL or in the primary key, their defaults, and types that are not
 // built in. As in Debezium this is the catalog's state now, which may be newer
-// than the rows; a column or table that is gone keeps its zero values. It must be
-// called from the Stream's goroutine.
+// than the rows; a column or table that is gone keeps its zero values. Only the
+// Handler may call it, while Run is active.
 func (s *Stream) Describe(ctx context.Context, rel *schema.Relation) error {
 	original := *rel // the query may outlive this call, so it works on a copy
 	original.Columns = slices.Clone(rel.Columns)
@@ -49,7 +49,7 @@ func lookUp[T any](ctx context.Context, s *Stream, what string, query func(conte
 	var retryAt time.Time
 	finish := func(value T, queryErr error) {
 		result, err, retryAt = value, queryErr, time.Now().Add(retryInterval)
-		ended = err == nil || s.observed == nil || !mayPass(err)
+		ended = err == nil || !mayPass(err)
 	}
 	for began := time.Now(); !ended; {
 		if s.sql.idle() && time.Now().After(retryAt) {
@@ -74,21 +74,18 @@ func mayPass(err error) bool {
 }
 
 // keepWaiting returns an error if a lookup must be given up. Ending the session would not make a slow or full
-// server respond, and would duplicate events. So an observed stream waits without limit, and reports the reason.
+// server respond, and would duplicate events. So a running stream waits without limit, and reports the reason.
 func (s *Stream) keepWaiting(ctx context.Context, waited time.Duration, reason error) error {
-	limited := s.observed == nil || s.stop.Err() != nil
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case limited && waited >= describeTimeout:
+	case s.stop.Err() != nil && waited >= describeTimeout:
 		return context.DeadlineExceeded
-	case s.observed == nil:
-		return nil
 	case waited >= visibility.StallLimit:
 		s.reportHold(s.dec.begin.CommitTime, reason)
 	}
-	s.observed.Flush()
-	return s.tickWhilePaused(s.observed)
+	s.handler.Flush()
+	return s.tickWhilePaused(s.handler)
 }
 
 // describeColumns completes the columns that rel has.

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/memlimit"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
 )
 
 // wireWithPending returns a wire whose peer writes data as far as it is read, and then stays silent.
@@ -175,7 +174,7 @@ func TestStopEndsTheSuspensionOfTheLease(t *testing.T) {
 	w := wireWithPending(t, nil)
 	stop, requestStop := context.WithCancel(t.Context())
 	defer requestStop()
-	s := &Stream{wire: w, stop: stop, observer: streamwatch.Discard{}, lease: newLease(w, maxLeaseTimeout, serverClock{local: time.Now().Add(time.Hour)})}
+	s := &Stream{wire: w, stop: stop, observer: NoObserver{}, lease: newLease(w, maxLeaseTimeout, serverClock{local: time.Now().Add(time.Hour)})}
 	var until time.Time
 	s.lease.observe(func(reported time.Time) { until = reported })
 

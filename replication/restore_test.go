@@ -35,7 +35,7 @@ func TestRememberedPositionCountsOnlyIfTheServerHasItsTransaction(t *testing.T) 
 		requestStop()
 		return nil
 	}}
-	if err := errors.Join(first.Run(ctx, stop, unconfirmed{h, first.Position().Confirmed}), first.Close()); err != nil {
+	if err := errors.Join(first.Run(ctx, stop, unconfirmed{h, first.Position().Confirmed}, h), first.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, restored := range []bool{true, false} {

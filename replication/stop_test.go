@@ -24,7 +24,7 @@ func TestStopReadsTheOpenTransactionToItsEnd(t *testing.T) {
 		requestStop()
 		return nil
 	}}
-	if err := stream.Run(wait.Context(t, time.Minute), stop, h); err != nil || rows != 3 || h.begun {
+	if err := stream.Run(wait.Context(t, time.Minute), stop, h, h); err != nil || rows != 3 || h.begun {
 		t.Errorf("stopped after %d of 3 rows (inside the transaction: %t, error: %v)", rows, h.begun, err)
 	}
 }

@@ -22,6 +22,10 @@ import (
 // quiet is a Reporter that hears what every first start may tell.
 type quiet struct{ start.Reporter }
 
+func (quiet) Caution(error)                {}
+func (quiet) Unchecked(pglogrepl.LSN)      {}
+func (quiet) MayLead(context.Context) bool { return true }
+
 func (quiet) SlotCreated(string, pglogrepl.LSN, int64) {}
 
 func (quiet) WaitingForTransaction(int32, string, string, time.Duration) {}
@@ -34,6 +38,8 @@ func (quiet) StandbyBehind(string, string) {}
 
 // collector is a Handler that acknowledges everything at once.
 type collector struct {
+	replication.NoObserver
+
 	silent
 	rows  chan string
 	mu    sync.Mutex
@@ -119,7 +125,7 @@ func readRows(t *testing.T, stream *replication.Stream, n int) []string {
 	stop, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- stream.Run(t.Context(), stop, h) }()
+	go func() { done <- stream.Run(t.Context(), stop, h, h) }()
 	var rows []string
 	deadline := time.After(20 * time.Second)
 	for len(rows) < n {
@@ -187,7 +193,7 @@ func TestCatchUpConfirmsOnTheWay(t *testing.T) {
 		}()
 		return errors.Join(stream.Wait(ctx, told, h), ctx.Err(), enough)
 	}
-	if err := stream.Run(t.Context(), t.Context(), h); !errors.Is(err, enough) || err.Error() != enough.Error() {
+	if err := stream.Run(t.Context(), t.Context(), h, h); !errors.Is(err, enough) || err.Error() != enough.Error() {
 		t.Errorf("the stream ended with %v", err)
 	}
 }
@@ -198,7 +204,8 @@ func TestServerErrorKeepsItsState(t *testing.T) {
 	db.Exec(t, outboxTable)
 	stream := open(t, config(t, db))
 	db.Exec(t, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = current_database()`)
-	err := stream.Run(t.Context(), t.Context(), &collector{rows: make(chan string, 10), at: stream.Position().Confirmed})
+	h := &collector{rows: make(chan string, 10), at: stream.Position().Confirmed}
+	err := stream.Run(t.Context(), t.Context(), h, h)
 	if replication.Reason(err) != "admin_shutdown" {
 		t.Errorf("got reason %s of %v, want admin_shutdown", replication.Reason(err), err)
 	}
@@ -221,7 +228,7 @@ func TestPublicationHoleIsFatal(t *testing.T) {
 	stream = open(t, config(t, db))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	err := stream.Run(ctx, ctx, h)
+	err := stream.Run(ctx, ctx, h, h)
 	if replication.ClassOf(err) != replication.Human || replication.Reason(err) != "publication_missing" || !strings.Contains(err.Error(), "-snapshot.mode when_needed") {
 		t.Errorf("got %v, want an end that names the way out", err)
 	}
@@ -255,7 +262,8 @@ func TestDescribe(t *testing.T) {
 	for _, c := range want.Columns {
 		got.Columns = append(got.Columns, schema.Column{Name: c.Name, TypeOID: c.TypeOID, TypeMod: c.TypeMod})
 	}
-	if err := stream.Describe(t.Context(), got); err != nil {
+	h := ticking{&collector{at: stream.Position().Confirmed}, func() error { return stream.Describe(t.Context(), got) }}
+	if err := stream.Run(t.Context(), t.Context(), h, h); !errors.Is(err, errTicked) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -277,10 +285,10 @@ func proxied(t *testing.T, db *pgtest.DB) (start.Config, *faultproxy.Proxy) {
 }
 
 // run runs a stream in the background.
-func run(t *testing.T, stream *replication.Stream, h replication.Handler) <-chan error {
+func run(t *testing.T, stream *replication.Stream, h consumer) <-chan error {
 	t.Helper()
 	done := make(chan error, 1)
-	go func() { done <- stream.Run(t.Context(), context.Background(), h) }()
+	go func() { done <- stream.Run(t.Context(), context.Background(), h, h) }()
 	return done
 }
 
@@ -370,4 +378,25 @@ func longestSilence(ctx context.Context, stream *replication.Stream) (longest ti
 			return longest
 		}
 	}
+}
+
+// consumer is all that a Stream talks to.
+type consumer interface {
+	replication.Handler
+	replication.Observer
+}
+
+// ticking calls a function at the first tick, which ends the stream.
+type ticking struct {
+	*collector
+	do func() error
+}
+
+var errTicked = errors.New("the first tick is over")
+
+func (h ticking) Tick() error {
+	if err := h.do(); err != nil {
+		return err
+	}
+	return errTicked
 }

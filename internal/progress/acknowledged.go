@@ -47,11 +47,3 @@ func (s Store) LoadAcknowledged(ctx context.Context, conn *pgx.Conn, r SlotRecor
 	}
 	return acknowledged, nil
 }
-
-// StaleSlotReporter is an optional interface of a start.Reporter, for a slot that has stayed behind while a relay read another server.
-type StaleSlotReporter interface {
-	// SkippedDelivered reports that a stream begins after events that Kafka has acknowledged.
-	SkippedDelivered(slot string, from, to pglogrepl.LSN)
-	// MayReplay reports why it is unknown whether the slot has such events. The stream begins at the slot's position.
-	MayReplay(slot string, cause error)
-}

@@ -42,11 +42,6 @@ func (s Store) Tracking(dead *DeadLetters) Store {
 	return s
 }
 
-// DeadLetterReporter is an optional interface of a polling.Reporter, whose dead letters the poller then stores.
-type DeadLetterReporter interface {
-	DeadLetters() *DeadLetters
-}
-
 // Add must be called before the event counts as acknowledged. Otherwise, a checkpoint could cover the
 // row without listing it, and the pruner would delete it.
 func (d *DeadLetters) Add(table uint32, position int64) {

@@ -86,12 +86,6 @@ func (r SlotRecord) Exceeded(confirmed pglogrepl.LSN, now History) bool {
 	return confirmed > r.Limit
 }
 
-// UncheckedReporter is an optional interface of a start.Reporter. Before a stream begins, it receives the slot position that
-// could not be compared with the limit because the record was locked, or 0.
-type UncheckedReporter interface {
-	Unchecked(position pglogrepl.LSN)
-}
-
 // slotRowsSQL selects the rows that hold the record.
 func (s Store) slotRowsSQL() string {
 	return "name IN (" + replication.Literal(s.Relay) + ", " + replication.Literal(SlotRowName(s.Relay)) + ") AND mode = 'replication'"

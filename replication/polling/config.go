@@ -20,7 +20,25 @@
 //  6. A batch is sent only if its transaction found the table's definition and numbering unchanged.
 package polling
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// Config is what a Source needs to know.
+type Config struct {
+	progress.Config
+
+	// DeadLetters are stored with the progress. It may be nil.
+	DeadLetters *progress.DeadLetters
+	// Publication is that of the stream which polling stands in for, or "" in polling mode.
+	Publication string
+	// Routable returns why the relay's options do not fit a table, or nil. It may be nil.
+	Routable func(*schema.Relation) error
+}
 
 const (
 	// firstPause is the pause after a read that found rows. It batches events that arrive steadily,
@@ -47,4 +65,8 @@ type Reporter interface {
 	SnapshotBegins(table string)
 	// WaitingToLeave: a change of the mode waits for transactions that write to the outbox.
 	WaitingToLeave(transactions int)
+	// MayLead reports false in order to leave a free lease to other relays.
+	MayLead(ctx context.Context) bool
+	// Advise chooses the remedy of a problem that the Source logs.
+	Advise(error) error
 }

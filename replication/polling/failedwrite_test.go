@@ -5,17 +5,10 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
-
-// trackingEvents is a Reporter whose dead letters the Source stores.
-type trackingEvents struct {
-	*events
-	dead *progress.DeadLetters
-}
-
-func (e trackingEvents) DeadLetters() *progress.DeadLetters { return e.dead }
 
 // hookedCollector calls onRow before it acknowledges a row.
 type hookedCollector struct {
@@ -56,7 +49,7 @@ func TestGapAndDeadLetterOfAFailedWriteAreStoredByTheNext(t *testing.T) {
 			}
 			cfg, dead := config(t, db.DSN, "a"), progress.NewDeadLetters()
 			cfg.Batch, cfg.Lease = batch, patience
-			r := run(t, cfg, trackingEvents{newEvents(), dead}, hookedCollector{newCollector(), func() { dead.Add(table, 2) }})
+			r := runWith(t, polling.Config{Config: cfg, DeadLetters: dead}, newEvents(), hookedCollector{newCollector(), func() { dead.Add(table, 2) }})
 			if r.awaitFailure(t); !strings.Contains(r.err.Error(), "rejected once") {
 				t.Fatalf("got %v, want the write's error", r.err)
 			}

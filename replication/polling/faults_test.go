@@ -239,7 +239,7 @@ func (r *relay) run(ctx context.Context, cfg progress.Config) {
 }
 
 func (r *relay) session(ctx context.Context, cfg progress.Config) {
-	source, err := polling.Open(ctx, cfg, newEvents())
+	source, err := polling.Open(ctx, polling.Config{Config: cfg}, newEvents())
 	if err != nil {
 		return
 	}

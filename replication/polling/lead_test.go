@@ -71,7 +71,7 @@ func TestSendingEndsBeforeTheStoredLease(t *testing.T) {
 	db := outboxDB(t)
 	db.Exec(t, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.4); RETURN NULL; END';
 		CREATE TRIGGER slow AFTER UPDATE OF lease_until ON outbox_relay FOR EACH ROW EXECUTE FUNCTION slow()`)
-	source, err := polling.Open(t.Context(), config(t, db.DSN, "a"), newEvents())
+	source, err := polling.Open(t.Context(), polling.Config{Config: config(t, db.DSN, "a")}, newEvents())
 	if err != nil {
 		t.Fatal(err)
 	}

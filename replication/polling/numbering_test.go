@@ -154,7 +154,7 @@ func TestSharedPositionsHaltUntilRepaired(t *testing.T) {
 				wantDistrusted(t, db)
 
 				cfg := config(t, db.DSN, "b")
-				_, err := polling.Open(t.Context(), cfg, newEvents())
+				_, err := polling.Open(t.Context(), polling.Config{Config: cfg}, newEvents())
 				var repair *replication.Remedy
 				if !errors.As(err, &repair) {
 					t.Fatalf("a restart returned %v, want a repair", err)
@@ -203,7 +203,7 @@ func TestSlowCommitOfReusedPositionsHalts(t *testing.T) {
 			if !stopped {
 				await(t, db, `SELECT lease_until = 'infinity' FROM outbox_relay`)
 			}
-			_, err := polling.Open(t.Context(), config(t, db.DSN, "a"), newEvents())
+			_, err := polling.Open(t.Context(), polling.Config{Config: config(t, db.DSN, "a")}, newEvents())
 			var repair *replication.Remedy
 			if !errors.As(err, &repair) {
 				t.Fatalf("a restart returned %v, want a repair", err)

@@ -41,7 +41,7 @@ func sendOne(t *testing.T, db *pgtest.DB) {
 	t.Helper()
 	db.Exec(t, `INSERT INTO outbox VALUES ('new')`)
 	cfg := config(t, db.DSN, "a")
-	source, err := polling.Open(t.Context(), cfg, newEvents())
+	source, err := polling.Open(t.Context(), polling.Config{Config: cfg}, newEvents())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestTableThatWasLockedAtTheStartOfARecoveryIsCheckedBeforeItIsPolled(t *tes
 	}
 	execute(t, holder, `ROLLBACK`)
 
-	source, err := polling.Open(t.Context(), cfg, newEvents())
+	source, err := polling.Open(t.Context(), polling.Config{Config: cfg}, newEvents())
 	if err == nil {
 		defer source.Close() //nolint:errcheck // the test has failed
 	}

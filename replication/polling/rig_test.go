@@ -60,6 +60,8 @@ func (e *events) Vanished(_ string, numbers int64)              { offer(e.vanish
 func (e *events) NumberedAnew(string, int64)                    {}
 func (e *events) WaitingToLeave(int)                            {}
 func (e *events) SnapshotBegins(string)                         {}
+func (e *events) MayLead(context.Context) bool                  { return true }
+func (e *events) Advise(err error) error                        { return err }
 
 func offer[T any](ch chan T, v T) {
 	select {
@@ -168,6 +170,11 @@ func rows(r *running) *collector { return r.h.(*collector) }
 
 // run opens a Source and runs it until stop.
 func run(t *testing.T, cfg progress.Config, report polling.Reporter, h replication.Handler) *running {
+	t.Helper()
+	return runWith(t, polling.Config{Config: cfg}, report, h)
+}
+
+func runWith(t *testing.T, cfg polling.Config, report polling.Reporter, h replication.Handler) *running {
 	t.Helper()
 	source, err := polling.Open(t.Context(), cfg, report)
 	if err != nil {

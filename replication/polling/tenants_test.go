@@ -52,7 +52,7 @@ func TestTablesJoinAndLeaveWhileRunning(t *testing.T) {
 		if s.Setup == nil || !strings.Contains(s.Setup.Error(), "outbox_unready") || len(s.Positions) != 2 {
 			t.Errorf("positions %v, problem %v", s.Positions, s.Setup)
 		}
-	})
+	}, func(_, _ error) {})
 }
 
 func TestChangeToOneTableKeepsTheProgressOfTheOthers(t *testing.T) {
@@ -114,7 +114,7 @@ func TestIdleTablesAreNotRewrittenAndStillExcludeOthers(t *testing.T) {
 	defer cancel()
 	standby, opened := newEvents(), make(chan error)
 	go func() {
-		_, err := polling.Open(ctx, config(t, db.DSN, "b"), standby)
+		_, err := polling.Open(ctx, polling.Config{Config: config(t, db.DSN, "b")}, standby)
 		opened <- err
 	}()
 	await(t, db, `SELECT max(version - was) >= 4 FROM outbox_relay JOIN before USING (outbox)`)

@@ -37,6 +37,10 @@ func (k *keeper) Insert(_ *schema.Relation, values []schema.Datum) error {
 // created is the other source's Reporter, with what a first start calls. It may wait for the transactions of other tests.
 type created struct{ start.Reporter }
 
+func (created) Caution(error)                {}
+func (created) Unchecked(pglogrepl.LSN)      {}
+func (created) MayLead(context.Context) bool { return true }
+
 func (created) SlotCreated(string, pglogrepl.LSN, int64) {}
 
 func (created) WaitingForTransaction(int32, string, string, time.Duration) {}
@@ -73,7 +77,7 @@ func TestSameAsWAL(t *testing.T) {
 	wal.at, wal.acked, wal.repeats = stream.Position().Confirmed, stream.Position().Confirmed, true
 	stop, cancel := context.WithCancel(t.Context())
 	streamed := make(chan error, 1)
-	go func() { streamed <- stream.Run(t.Context(), stop, wal) }()
+	go func() { streamed <- stream.Run(t.Context(), stop, wal, replication.NoObserver{}) }()
 	polled := run(t, cfg, newEvents(), table)
 	for range 2 {
 		select {

@@ -30,15 +30,16 @@ type Sample struct {
 	Positions map[string]int64 // the stored position of each table, by its name
 }
 
-// Watch takes a sample at once and then every interval, until ctx is done.
-func Watch(ctx context.Context, cfg progress.Config, interval time.Duration, observe func(Sample)) {
+// Watch takes a sample at once and then every interval, until ctx is done. With each sample that succeeds,
+// observeStalls receives the results of visibility.Stalled.
+func Watch(ctx context.Context, cfg progress.Config, interval time.Duration, observe func(Sample), observeStalls func(stall, err error)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	conn := &pgsession.Persistent{Dial: pgsession.Dialer(cfg.Dial).ForMonitoring}
 	defer conn.Close()
 	for {
 		result := make(chan Sample, 1)
-		go func() { result <- sample(ctx, &cfg, conn) }()
+		go func() { result <- sample(ctx, &cfg, conn, observeStalls) }()
 		s := awaitSample(result, observe)
 		if ctx.Err() != nil {
 			return
@@ -64,7 +65,7 @@ func awaitSample(result <-chan Sample, observe func(Sample)) Sample {
 	}
 }
 
-func sample(ctx context.Context, c *progress.Config, conn *pgsession.Persistent) (s Sample) {
+func sample(ctx context.Context, c *progress.Config, conn *pgsession.Persistent, observeStalls func(stall, err error)) (s Sample) {
 	began := time.Now()
 	var readOnly bool
 	err := conn.Do(pinnedsql.WithLongTimeout(ctx), func(ctx context.Context, conn *pgx.Conn) error {
@@ -75,7 +76,7 @@ func sample(ctx context.Context, c *progress.Config, conn *pgsession.Persistent)
 			s.Setup, err = err, nil
 		}
 		if err == nil {
-			visibility.ObserveStalls(ctx, conn)
+			observeStalls(visibility.Stalled(ctx, conn))
 		}
 		return err
 	})

@@ -37,7 +37,7 @@ func TestWatchNoticesTheRepairOfAReadOnlyDatabase(t *testing.T) {
 			t.Fatalf("no remedy: %v", s.Setup)
 		}
 		db.Exec(t, remedy.SQL[0])
-	})
+	}, func(_, _ error) {})
 	if len(samples) != 2 || samples[1].Setup != nil || samples[1].Waiting != 2 {
 		t.Errorf("want no problem and two waiting events after the repair, got %+v", samples)
 	}

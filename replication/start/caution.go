@@ -13,12 +13,10 @@ func (j *judge) caution(about, format string, args ...any) {
 	}
 }
 
-// reportCautions passes a decision's cautions to a Reporter that has a method for them.
 func (s *Session) reportCautions(d Decision) {
-	report, wanted := s.report.(interface{ Caution(error) })
 	for _, p := range d.Problems {
-		if wanted && replication.Reason(p.Err) == repair.ReasonRisk {
-			report.Caution(p.Err)
+		if replication.Reason(p.Err) == repair.ReasonRisk {
+			s.report.Caution(p.Err)
 		}
 	}
 }

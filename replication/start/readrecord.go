@@ -42,9 +42,7 @@ func (s *Session) noteUnchecked(f *Facts, at pglogrepl.LSN) {
 	case m.unchecked == 0 && !m.confirmed(f, at):
 		m.unchecked = at
 	}
-	if report, ok := s.report.(progress.UncheckedReporter); ok {
-		report.Unchecked(m.unchecked)
-	}
+	s.report.Unchecked(m.unchecked)
 }
 
 // confirmed reports that this process has confirmed a position on the same server.

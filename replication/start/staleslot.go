@@ -23,8 +23,8 @@ func (s *Session) deliveredUntil(ctx context.Context, f *Facts) pglogrepl.LSN {
 		return 0
 	}
 	delivered, err := s.acknowledgedOn(ctx, f, timeline)
-	if report, ok := s.report.(progress.StaleSlotReporter); ok && err != nil {
-		report.MayReplay(s.cfg.Slot, err)
+	if err != nil {
+		s.report.MayReplay(s.cfg.Slot, err)
 	}
 	return delivered
 }
@@ -73,8 +73,6 @@ func (s *Session) skipDelivered(slotAt, delivered pglogrepl.LSN) error {
 	if err := s.link.Confirm(delivered); err != nil {
 		return err
 	}
-	if report, ok := s.report.(progress.StaleSlotReporter); ok {
-		report.SkippedDelivered(s.cfg.Slot, slotAt, delivered)
-	}
+	s.report.SkippedDelivered(s.cfg.Slot, slotAt, delivered)
 	return nil
 }

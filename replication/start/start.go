@@ -107,7 +107,22 @@ type Reporter interface {
 	// StandbyBehind: the server holds events back until a standby has them, as it was
 	// told to by synchronized_standby_slots (17 and later). Called again while it lasts.
 	StandbyBehind(slot, message string)
+	// Caution: a risk that only the operator can judge.
+	Caution(risk error)
+	// Unchecked: before a stream begins, the slot position that could not be compared with the
+	// limit because the record was locked, or 0.
+	Unchecked(position pglogrepl.LSN)
+	// SkippedDelivered: the slot has stayed behind while a relay read another server, and the stream
+	// begins after the events that Kafka has acknowledged.
+	SkippedDelivered(slot string, from, to pglogrepl.LSN)
+	// MayReplay: why it is unknown whether the slot has such events. The stream begins at the slot's position.
+	MayReplay(slot string, cause error)
+	// MayLead reports false in order to leave a free slot to other relays.
+	MayLead(ctx context.Context) bool
 }
+
+// gateInterval is how long a relay that left a free slot to others waits before it looks again.
+const gateInterval = 250 * time.Millisecond
 
 // Session is what a start ends with: a Stream, a Snapshot to relay before another
 // start, or neither, if a snapshot was all that was asked for and none is due. It belongs
@@ -249,7 +264,7 @@ func (s *Session) run(ctx context.Context) error {
 			}
 			last, s.linkRetries = Wait, 0
 			continue
-		case !s.mayLead(ctx):
+		case !s.report.MayLead(ctx):
 			s.closeLink()
 			if err := backoff.Sleep(ctx, gateInterval); err != nil {
 				return err
@@ -396,7 +411,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	}
 	s.noteUnchecked(f, at)
 	from.Confirmed = max(from.Confirmed, at)
-	s.Stream = s.link.Stream(s.sql, from, time.Duration(f.number("wal_sender_timeout"))*time.Millisecond, s.report.StandbyBehind)
+	s.Stream = s.link.Stream(s.sql, from, s.report.StandbyBehind)
 	return true, nil
 }
 

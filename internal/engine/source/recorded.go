@@ -1,11 +1,6 @@
 package source
 
-import (
-	"sync/atomic"
-
-	"github.com/outbox-relay/outbox-relay/internal/postgres/streamwatch"
-	"github.com/outbox-relay/outbox-relay/replication"
-)
+import "sync/atomic"
 
 // recordedPosition is the last position that PostgreSQL is known to have stored. It is safe for concurrent use.
 type recordedPosition struct{ position atomic.Uint64 }
@@ -19,18 +14,7 @@ func (r *recordedPosition) Recorded(position uint64) {
 	}
 }
 
-// recordedHandler makes a poller report to a recordedPosition.
-type recordedHandler struct {
-	replication.Handler
-	*recordedPosition
-}
-
-var (
-	_ streamwatch.Recorder = recordedHandler{}
-	_ streamwatch.Recorder = observedHandler{}
-)
-
-func (p *poller) ResumesAfter(position uint64) bool { return p.recorded.position.Load() >= position }
+func (p *poller) ResumesAfter(position uint64) bool { return p.Recorded() >= position }
 
 // ResumesAfter also asks the checkpoint, because the next start recovers the rows that it lacks.
 func (s *stream) ResumesAfter(position uint64) bool {

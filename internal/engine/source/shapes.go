@@ -8,7 +8,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
-	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // polledPublication returns the publication that decides which generated columns a polled row has. In replication mode,
@@ -18,20 +17,6 @@ func (s *Settings) polledPublication() string {
 		return ""
 	}
 	return s.Replication.Publication
-}
-
-// shapeReporter adds cursor.ShapeReporter to a poller's reporter.
-type shapeReporter struct {
-	deadLetterReporter
-	settings Settings
-}
-
-var _ cursor.ShapeReporter = shapeReporter{}
-
-func (r shapeReporter) Publication() string { return r.settings.polledPublication() }
-
-func (r shapeReporter) Routable(rel *schema.Relation) error {
-	return r.settings.Replication.Routable(rel)
 }
 
 // readShapes returns what a poller would read from the tables.

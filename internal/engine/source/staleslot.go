@@ -3,7 +3,6 @@ package source
 import (
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -11,8 +10,6 @@ import (
 // the slot that a former primary has kept.
 
 const staleSlotLink = "docs/postgresql.md#a-slot-that-stays-behind"
-
-var _ progress.StaleSlotReporter = (*reporter)(nil)
 
 // dropOnStandbySQL does nothing on a primary, and spares the synchronized copy of a failover slot.
 // Patroni's copy of a permanent slot looks like a forgotten slot, so the message must except it.
@@ -31,14 +28,14 @@ func (r *reporter) slotMayRemain(slot string) {
 			"after a restore or an upgrade of a single server, there is nothing to drop")
 }
 
-// SkippedDelivered implements progress.StaleSlotReporter.
+// SkippedDelivered implements start.Reporter.
 func (r *reporter) SkippedDelivered(slot string, from, to pglogrepl.LSN) {
 	r.log.Warn().Str("slot", slot).Stringer("from", from).Stringer("to", to).Str("see", staleSlotLink).
 		Msg("skipping the slot's events that were delivered from another server before this one was promoted; " +
 			"new events wait while PostgreSQL reads the old WAL; check whether that server has kept a slot too")
 }
 
-// MayReplay implements progress.StaleSlotReporter.
+// MayReplay implements start.Reporter.
 func (r *reporter) MayReplay(slot string, cause error) {
 	r.log.Warn().Err(cause).Str("slot", slot).Str("see", staleSlotLink).
 		Msg("cannot tell whether the slot's events were delivered from another server; sending them all, which may cause duplicates")

@@ -17,14 +17,6 @@ type Shape struct {
 	Omitted  dbstate.Omitted
 }
 
-// ShapeReporter is an optional interface of a polling.Reporter, for settings that the released progress.Config has no field for.
-type ShapeReporter interface {
-	// Publication is that of the stream which polling stands in for, or "" in polling mode.
-	Publication() string
-	// Routable returns why the relay's options do not fit a table, or nil.
-	Routable(*schema.Relation) error
-}
-
 // Shapes gives polled rows the generated columns that a publication's stream would have.
 type Shapes struct {
 	conn        *pgx.Conn

@@ -182,6 +182,10 @@ func (r *rig) compare(t *testing.T, report check.Report) {
 // quiet is a Reporter that hears what every first start may tell.
 type quiet struct{ start.Reporter }
 
+func (quiet) Caution(error)                {}
+func (quiet) Unchecked(pglogrepl.LSN)      {}
+func (quiet) MayLead(context.Context) bool { return true }
+
 func (quiet) SlotCreated(string, pglogrepl.LSN, int64) {}
 
 func (quiet) OrdinarySlot(string, string) {}

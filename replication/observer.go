@@ -1,14 +1,9 @@
-// Package streamwatch lets the engine follow the state of a replication.Stream, which is not part
-// of the public API.
-package streamwatch
+package replication
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
-// Observer is an optional interface of the Handler that a Stream runs. Its methods may repeat
-// their last arguments. Only Leased is also called from another goroutine than the Stream's.
+// Observer follows the state of a Stream. Its methods may repeat their last arguments.
+// Only Leased and Recorded are also called from another goroutine than the Stream's.
 type Observer interface {
 	// Leased reports until when the server will not end the session for a timeout. After that
 	// time, another relay may hold the slot. A later call can extend the lease, even an expired one.
@@ -26,17 +21,14 @@ type Observer interface {
 	// Unchecked reports that events are passed on although their transaction may not be visible.
 	// A nil reason ends the report.
 	Unchecked(reason error)
-}
-
-// Recorder is an optional interface of the Handler that a Stream or a polling Source runs.
-type Recorder interface {
 	// Recorded reports a confirmed position that PostgreSQL is known to have stored, so that
-	// the next start resumes after it. Any goroutine may call it.
+	// the next start resumes after it.
 	Recorded(position uint64)
+
+	Lingerer
 }
 
-// Lingerer is an optional interface of the Handler that a Stream runs. It lets the Stream spend a part of linger.ms on
-// gathering transactions before it reads them.
+// Lingerer lets a Stream spend a part of linger.ms on gathering transactions before it reads them.
 type Lingerer interface {
 	// Linger returns linger.ms.
 	Linger() time.Duration
@@ -44,33 +36,32 @@ type Lingerer interface {
 	LingerFrom(start time.Time)
 }
 
-// LeadershipGate is an optional interface of the Reporters of packages start and polling. Without
-// it, a free slot or lease is always taken.
-type LeadershipGate interface {
-	// MayLead reports false in order to leave a free slot or lease to other relays.
-	MayLead(ctx context.Context) bool
-}
-
-// Discard is the Observer and Recorder that ignores everything.
-type Discard struct{}
-
-// Recorded implements Recorder.
-func (Discard) Recorded(uint64) {}
+// NoObserver ignores everything. It stands in until Run is called.
+type NoObserver struct{}
 
 // Leased implements Observer.
-func (Discard) Leased(time.Time) {}
+func (NoObserver) Leased(time.Time) {}
 
 // Heard implements Observer.
-func (Discard) Heard(time.Time) {}
+func (NoObserver) Heard(time.Time) {}
 
 // LastAck implements Observer.
-func (Discard) LastAck() time.Time { return time.Time{} }
+func (NoObserver) LastAck() time.Time { return time.Time{} }
 
 // AwaitingProbe implements Observer.
-func (Discard) AwaitingProbe(error) {}
+func (NoObserver) AwaitingProbe(error) {}
 
 // Holding implements Observer.
-func (Discard) Holding(time.Time, error) {}
+func (NoObserver) Holding(time.Time, error) {}
 
 // Unchecked implements Observer.
-func (Discard) Unchecked(error) {}
+func (NoObserver) Unchecked(error) {}
+
+// Recorded implements Observer.
+func (NoObserver) Recorded(uint64) {}
+
+// Linger implements Observer.
+func (NoObserver) Linger() time.Duration { return 0 }
+
+// LingerFrom implements Observer.
+func (NoObserver) LingerFrom(time.Time) {}
