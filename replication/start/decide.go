@@ -162,7 +162,7 @@ func (j *judge) repeatSnapshot() error {
 
 // fitsSlot refuses a slot that is not this relay's.
 func (j *judge) fitsSlot() error {
-	err := j.Slot.Fits(j.cfg.Slot, j.Database)
+	err := SlotFits(j.Slot, j.cfg.Slot, j.Database)
 	if err == nil && j.Slot.TwoPhase {
 		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with %s",
 			j.cfg.Slot, repair.Option("slot.name"))
@@ -185,7 +185,7 @@ func (j *judge) unreadable() error {
 		return j.lostSlot(repair.ReasonSlotLost, "replication slot %q is lost (%s): PostgreSQL invalidated it because of %s, so events may be missing in Kafka",
 			name, reason, invalidationCause(reason))
 	}
-	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); (*dbstate.Slot)(s).Ahead(j.End) {
+	if at := pglogrepl.LSN(s.ConfirmedFlushLSN); s.Ahead(j.End) {
 		return j.lostSlot(repair.ReasonSlotAhead, "replication slot %q is confirmed to %s, but the server's WAL ends at %s: the server was reset or restored, or another program moved the slot, "+
 			"and the slot would skip every event up to that position", name, at, j.End)
 	}
@@ -194,7 +194,7 @@ func (j *judge) unreadable() error {
 
 // own is how many slots there are of this relay, the marker included.
 func (f *Facts) own() (n int) {
-	for _, s := range []*Slot{f.Slot, f.Marker} {
+	for _, s := range []*dbstate.Slot{f.Slot, f.Marker} {
 		if s != nil {
 			n++
 		}
@@ -297,7 +297,7 @@ func Plan(cfg *Config, facts *Facts, memory *Memory) ([]Step, Decision) {
 
 // after makes the facts what they are after a step, and reports false where there is none.
 func (f *Facts) after(cfg *Config, step Step, m *Memory) bool {
-	slot := Slot{Type: "logical", Plugin: "pgoutput", Database: f.Database, ConfirmedFlushLSN: max(1, LSN(f.End))}
+	slot := dbstate.Slot{Type: "logical", Plugin: "pgoutput", Database: f.Database, ConfirmedFlushLSN: max(1, dbstate.LSN(f.End))}
 	switch step {
 	case MakePublication:
 		f.Publication = &Publication{Inserts: true, ViaRoot: true, Owned: true, Comment: commentNoSlot}

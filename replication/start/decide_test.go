@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -28,7 +29,7 @@ func running() *world {
 		Senders: Usage{1, 10}, Slots: Usage{1, 10}, History: replication.Position{SystemID: "7", Timeline: 1}, Self: 5, End: 100,
 		Publication: &Publication{Inserts: true},
 		Tables:      []Table{outbox("outbox")},
-		Slot:        &Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: 50},
+		Slot:        &dbstate.Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: 50},
 	}}
 	w.Config.Config = replication.Config{Slot: "s", Publication: "p"}
 	w.Routable = func(rel *schema.Relation) error {
@@ -58,7 +59,7 @@ func all(changes ...change) change {
 
 func mode(m SnapshotMode) change { return func(w *world) { w.Snapshot = m } }
 
-func slot(f func(*Slot)) change { return func(w *world) { f(w.Facts.Slot) } }
+func slot(f func(*dbstate.Slot)) change { return func(w *world) { f(w.Facts.Slot) } }
 
 func table(f func(*Table)) change { return func(w *world) { f(&w.Facts.Tables[0]) } }
 
@@ -73,10 +74,10 @@ func second(f func(*Table)) change {
 
 var (
 	noSlot        change = func(w *world) { w.Facts.Slot = nil }
-	marker        change = func(w *world) { w.Marker = &Slot{Type: "logical"} }
-	lost          change = slot(func(s *Slot) { s.WALStatus = "lost" })
-	ahead         change = slot(func(s *Slot) { s.ConfirmedFlushLSN = 200 })
-	held          change = slot(func(s *Slot) { s.Active, s.ActivePID, s.Holder = true, 9, "other" })
+	marker        change = func(w *world) { w.Marker = &dbstate.Slot{Type: "logical"} }
+	lost          change = slot(func(s *dbstate.Slot) { s.WALStatus = "lost" })
+	ahead         change = slot(func(s *dbstate.Slot) { s.ConfirmedFlushLSN = 200 })
+	held          change = slot(func(s *dbstate.Slot) { s.Active, s.ActivePID, s.Holder = true, 9, "other" })
 	noPublication change = func(w *world) {
 		w.Facts.Publication = nil
 		w.Facts.Tables[0].Published, w.Facts.Tables[0].Relation = false, nil
@@ -104,9 +105,9 @@ var (
 	markerLost change = func(w *world) { w.Marker.WALStatus = "lost" }
 )
 
-func markerAt(at LSN) change {
+func markerAt(at dbstate.LSN) change {
 	return func(w *world) {
-		w.Marker = &Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: at}
+		w.Marker = &dbstate.Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: at}
 	}
 }
 
@@ -142,7 +143,7 @@ var cases = []struct {
 	{"PostgreSQL 13", version("13.20"), "refuse unsupported"},
 	{"a standby that was asked for", standby, "stream"},
 	{"a standby of 15 that was asked for", all(standby, version("15.2")), "refuse standby"},
-	{"a standby's copy of the primary's slot", all(standby, slot(func(s *Slot) { s.Synced = true })), "wait standby"},
+	{"a standby's copy of the primary's slot", all(standby, slot(func(s *dbstate.Slot) { s.Synced = true })), "wait standby"},
 	{"a standby that was asked for, without publication", all(standby, noPublication, super), "refuse no_publication"},
 	{"a standby that was asked for, without slot", all(standby, noSlot, slotCreate), "slot stream"},
 	{"no logical decoding", func(w *world) { w.Settings["wal_level"] = "replica" }, "refuse object_state"},
@@ -165,7 +166,9 @@ var cases = []struct {
 	{"disabled, as superuser", all(noPublication, noSlot, super, autocreate(Disabled)), "refuse no_publication"},
 	{"killed behind the publication", all(interrupted, noSlot), "slot note stream"},
 	{"killed behind the slot", interrupted, "note stream"},
-	{"another relay is making the slot", all(interrupted, slot(func(s *Slot) { *s = Slot{Type: "logical", Database: "shop", Active: true, ActivePID: 9} })), "wait for 9"},
+	{"another relay is making the slot", all(interrupted, slot(func(s *dbstate.Slot) {
+		*s = dbstate.Slot{Type: "logical", Database: "shop", Active: true, ActivePID: 9}
+	})), "wait for 9"},
 	{"another relay has made it, and streams", all(interrupted, held), "wait for 9"},
 	{"a publication that somebody made", noSlot, "refuse slot_missing"},
 	{"a publication that somebody made, with slot.create", all(noSlot, slotCreate), "slot stream"},
@@ -175,23 +178,23 @@ var cases = []struct {
 
 	// A slot that is there.
 	{"held by another relay", held, "wait for 9"},
-	{"held by this one", slot(func(s *Slot) { s.Active, s.ActivePID = true, 5 }), "stream"},
+	{"held by this one", slot(func(s *dbstate.Slot) { s.Active, s.ActivePID = true, 5 }), "stream"},
 	{"gone, under a relay that had it", all(noSlot, had), "refuse slot_missing"},
 	{"gone, under a relay that may make slots", all(noSlot, had, slotCreate), "refuse slot_missing"},
 	{"gone with the note of a first start", all(noSlot, had, interrupted), "refuse slot_missing"},
 	{"lost", lost, "refuse slot_lost"},
 	{"lost, under a relay that had it", all(lost, had), "refuse slot_lost"},
-	{"given up by 18", slot(func(s *Slot) { s.InvalidationReason = "idle_timeout" }), "refuse slot_lost"},
-	{"in conflict with recovery", slot(func(s *Slot) { s.Conflicting = true }), "refuse slot_lost"},
+	{"given up by 18", slot(func(s *dbstate.Slot) { s.InvalidationReason = "idle_timeout" }), "refuse slot_lost"},
+	{"in conflict with recovery", slot(func(s *dbstate.Slot) { s.Conflicting = true }), "refuse slot_lost"},
 	{"ahead of the server", ahead, "refuse slot_ahead"},
 	{"ahead, with slot.create", all(ahead, slotCreate), "refuse slot_ahead"},
-	{"physical", slot(func(s *Slot) { s.Type, s.Database, s.Plugin = "physical", "", "" }), "refuse slot_type"},
-	{"of another plugin", slot(func(s *Slot) { s.Plugin = "wal2json" }), "refuse slot_plugin"},
-	{"of another database", slot(func(s *Slot) { s.Database = "other" }), "refuse slot_database"},
-	{"with two_phase", slot(func(s *Slot) { s.TwoPhase = true }), "refuse slot_two_phase"},
-	{"without a position", slot(func(s *Slot) { s.ConfirmedFlushLSN = 0 }), "refuse slot_position"},
+	{"physical", slot(func(s *dbstate.Slot) { s.Type, s.Database, s.Plugin = "physical", "", "" }), "refuse slot_type"},
+	{"of another plugin", slot(func(s *dbstate.Slot) { s.Plugin = "wal2json" }), "refuse slot_plugin"},
+	{"of another database", slot(func(s *dbstate.Slot) { s.Database = "other" }), "refuse slot_database"},
+	{"with two_phase", slot(func(s *dbstate.Slot) { s.TwoPhase = true }), "refuse slot_two_phase"},
+	{"without a position", slot(func(s *dbstate.Slot) { s.ConfirmedFlushLSN = 0 }), "refuse slot_position"},
 	{"to become a failover slot", func(w *world) { w.Failover = true }, "failover stream"},
-	{"a failover slot already", all(func(w *world) { w.Failover = true }, slot(func(s *Slot) { s.Failover = true })), "stream"},
+	{"a failover slot already", all(func(w *world) { w.Failover = true }, slot(func(s *dbstate.Slot) { s.Failover = true })), "stream"},
 	{"an ordinary slot on 16", all(version("16.4"), func(w *world) { w.Failover = true }), "stream | unsupported"},
 
 	// What the process remembers.
@@ -271,7 +274,7 @@ var cases = []struct {
 	{"when_needed, lost, and the table is not published", all(lost, reads, table(unpublished), mode(WhenNeeded)), "refuse publication_shape"},
 	{"when_needed, lost, without a slot for the marker", all(lost, reads, mode(WhenNeeded), func(w *world) { w.Slots = Usage{10, 10} }), "refuse no_free_slot"},
 	{"when_needed, lost, with one slot left", all(lost, reads, mode(WhenNeeded), func(w *world) { w.Slots = Usage{9, 10} }), "lock drop marker copy snapshot stream"},
-	{"when_needed, and the slot is somebody else's", all(slot(func(s *Slot) { s.Plugin = "wal2json" }), mode(WhenNeeded)), "refuse slot_plugin"},
+	{"when_needed, and the slot is somebody else's", all(slot(func(s *dbstate.Slot) { s.Plugin = "wal2json" }), mode(WhenNeeded)), "refuse slot_plugin"},
 	{"snapshot and failover", all(interrupted, noSlot, reads, mode(Initial), func(w *world) { w.Failover = true }), "lock marker copy note snapshot failover stream"},
 }
 

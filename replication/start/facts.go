@@ -33,11 +33,11 @@ type Facts struct {
 	History replication.Position // system and timeline; empty without a replication connection
 	Self    int32                // process of the replication connection; 0 if it is not known
 
-	Publication *Publication // nil if it does not exist
-	Tables      []Table      // outbox tables, and others that the publication names
-	Slot        *Slot        // nil if it does not exist
-	Marker      *Slot        // of a snapshot that was not finished; nil if there is none
-	Lock        Holder       // who takes a snapshot through the slot; zero for nobody
+	Publication *Publication  // nil if it does not exist
+	Tables      []Table       // outbox tables, and others that the publication names
+	Slot        *dbstate.Slot // nil if it does not exist
+	Marker      *dbstate.Slot // of a snapshot that was not finished; nil if there is none
+	Lock        Holder        // who takes a snapshot through the slot; zero for nobody
 	LockMine    bool
 	End         pglogrepl.LSN // of the server's WAL, read after the slots
 
@@ -156,21 +156,11 @@ func (f *Facts) number(setting string) int {
 // Major is the first number of the server's version.
 func (f *Facts) Major() int { return dbstate.Major(f.Version) }
 
-// Slot is a row of pg_replication_slots. Columns that the server's version does not
-// have stay zero.
-type Slot dbstate.Slot
+func created(s *dbstate.Slot) bool { return s != nil && s.ConfirmedFlushLSN != 0 }
 
-func (s *Slot) created() bool { return s != nil && s.ConfirmedFlushLSN != 0 }
-
-// LSN reads PostgreSQL's X/X notation, or null as zero.
-type LSN = dbstate.LSN
-
-// Lost reports that the server no longer has the WAL this slot needs, and why.
-func (s *Slot) Lost() (reason string, lost bool) { return (*dbstate.Slot)(s).Lost() }
-
-// Fits refuses a slot from which no relay of this database can have read.
-func (s *Slot) Fits(name, database string) error {
-	if reason, err := (*dbstate.Slot)(s).Mismatch(name, database); err != nil {
+// SlotFits refuses a slot from which no relay of this database can have read.
+func SlotFits(s *dbstate.Slot, name, database string) error {
+	if reason, err := s.Mismatch(name, database); err != nil {
 		return replication.Configuration.Problem(reason, "%w", err)
 	}
 	return nil
@@ -186,7 +176,7 @@ func (f *Facts) readSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) erro
 	if err != nil {
 		return err
 	}
-	f.Slot, f.Marker = (*Slot)(slots[cfg.Slot]), (*Slot)(slots[MarkerName(cfg.Slot)])
+	f.Slot, f.Marker = slots[cfg.Slot], slots[MarkerName(cfg.Slot)]
 	var end string
 	err = sampleRow(ctx, conn, `SELECT `+serverEnd+`, coalesce(max(l.pid), 0), coalesce(max(a.application_name), '')
 		FROM pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -32,7 +33,7 @@ func incidents() map[string]change {
 		"slot-ahead":                         all(numbered, ahead),
 		"slot-moved":                         all(numbered, moved),
 		"slot-read-by-another-program":       all(moved, held),
-		"slot-without-position":              slot(func(s *Slot) { s.ConfirmedFlushLSN = 0 }),
+		"slot-without-position":              slot(func(s *dbstate.Slot) { s.ConfirmedFlushLSN = 0 }),
 		"no-free-slot":                       all(fresh, func(w *world) { w.Slots.Used = 10 }),
 		"no-free-walsender":                  noWalsender(10),
 		"walsenders-disabled":                noWalsender(0),

@@ -20,13 +20,13 @@ func (j *judge) defaultPublication() {
 // A relay creates the marker and the slot at one position, and records the snapshot next. So if it has a place for that record,
 // a marker at another position is not its own, unless a crash at that very step was followed by a moved slot.
 func (j *judge) marker() {
-	if !j.Marker.created() || j.unreadableSlot(j.Marker) || j.ownsMarker() {
+	if !created(j.Marker) || j.unreadableSlot(j.Marker) || j.ownsMarker() {
 		return
 	}
 	const problem = "replication slot %q has the name that the relay reserves to mark an unfinished snapshot, and the relay drops such a slot after a snapshot"
 	rename := "If it belongs to another program, give the relay another " + repair.Option("slot.name")
 	name := MarkerName(j.cfg.Slot)
-	if !j.Slot.created() || j.unreadableSlot(j.Slot) || (!j.Marker.Active && !j.canRecordSnapshot()) {
+	if !created(j.Slot) || j.unreadableSlot(j.Slot) || (!j.Marker.Active && !j.canRecordSnapshot()) {
 		j.caution("slot", problem+". %s (see %s)", name, rename, dbstate.RenameRecipe)
 		return
 	}
@@ -49,5 +49,5 @@ func (j *judge) marker() {
 func (j *judge) ownsMarker() bool {
 	at := j.Marker.ConfirmedFlushLSN
 	takenByOther := j.Lock.PID != 0 && !j.LockMine
-	return j.snapshotRecorded() || takenByOther || at == LSN(j.record.Limit) || (j.Slot != nil && at == j.Slot.ConfirmedFlushLSN)
+	return j.snapshotRecorded() || takenByOther || at == dbstate.LSN(j.record.Limit) || (j.Slot != nil && at == j.Slot.ConfirmedFlushLSN)
 }

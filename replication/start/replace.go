@@ -27,14 +27,14 @@ func (j *judge) replaces() bool {
 }
 
 // unreadableSlot is slotguard.Unreadable for a slot that may be nil.
-func (f *Facts) unreadableSlot(s *Slot) bool {
-	return (*dbstate.Slot)(s).State(f.Database, f.End) == dbstate.SlotLost
+func (f *Facts) unreadableSlot(s *dbstate.Slot) bool {
+	return s.State(f.Database, f.End) == dbstate.SlotLost
 }
 
 // markerHoldsMore reports that another program has recreated or advanced the slot since the marker was created.
 func (f *Facts) markerHoldsMore() bool {
 	m := f.Marker
-	return m.created() && m.Database == f.Database && m.Plugin == f.Slot.Plugin && !f.unreadableSlot(m) && m.ConfirmedFlushLSN < f.Slot.ConfirmedFlushLSN
+	return created(m) && m.Database == f.Database && m.Plugin == f.Slot.Plugin && !f.unreadableSlot(m) && m.ConfirmedFlushLSN < f.Slot.ConfirmedFlushLSN
 }
 
 // dropSlots is the step DropSlots.

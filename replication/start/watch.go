@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 )
@@ -29,7 +30,7 @@ type Sample struct {
 }
 
 // Slot is the relay's slot, or nil if it is gone or unknown.
-func (s *Sample) Slot() *Slot {
+func (s *Sample) Slot() *dbstate.Slot {
 	if s.Facts == nil {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (f *Facts) Retained() int64 { return f.since(f.Slot.RestartLSN) }
 // Unconfirmed is how many bytes of WAL were written since the confirmed position.
 func (f *Facts) Unconfirmed() int64 { return f.since(f.Slot.ConfirmedFlushLSN) }
 
-func (f *Facts) since(from LSN) int64 {
+func (f *Facts) since(from dbstate.LSN) int64 {
 	if f.End < pglogrepl.LSN(from) {
 		return 0
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -79,7 +80,7 @@ func TestWatchReusesPlansAndSeesChanges(t *testing.T) {
 	if len(samples) != 4 {
 		t.Fatalf("got %d samples, want 4", len(samples))
 	}
-	if diff := cmp.Diff(samples[0].Facts.Tables, samples[2].Facts.Tables, cmpopts.IgnoreUnexported(start.Table{})); diff != "" || samples[2].Tables != nil {
+	if diff := cmp.Diff(samples[0].Facts.Tables, samples[2].Facts.Tables, cmpopts.IgnoreUnexported(start.Table{}, dbstate.Layout{})); diff != "" || samples[2].Tables != nil {
 		t.Errorf("prepared queries report the problem %v, and these differences:\n%s", samples[2].Tables, diff)
 	}
 	wantProblem(t, samples[3].Tables, replication.Configuration, "publication_shape", "public.child")

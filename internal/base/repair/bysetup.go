@@ -43,8 +43,8 @@ func setupFaults(err error) (faults []setupFault) {
 	case *Setup:
 		return []setupFault{{text: e.Error(), setup: e}}
 	case *Problem:
-		if step := e.details().step; step != NotBySetup {
-			return []setupFault{{text: e.Error(), setup: &Setup{Err: causeWithRisk(e), Replaces: step}}}
+		if e.step != NotBySetup {
+			return []setupFault{{text: e.Error(), setup: &Setup{Err: causeWithRisk(e), Replaces: e.step}}}
 		}
 	case interface{ Unwrap() []error }:
 		for _, part := range e.Unwrap() {

@@ -7,37 +7,22 @@ import "strings"
 
 // Problem is an error with its repair. Its text ends with the repair, so that the log of a stopped relay is enough to act on.
 //
-// It is released as replication.Remedy, so it must gain no exported method, and no field at all: that would break unkeyed literals.
+// Applications know it as replication.Remedy, so its exported fields must stay.
 type Problem struct {
 	Err   error    // the cause
 	SQL   []string // statements for an administrator, in order and without semicolons
 	Then  string   // what must follow them, or ""
 	Start string   // options to start with once, as Options.String renders them, or ""
-}
 
-// detailedCause is a Problem's Err with the parts of the repair for which Problem has no field.
-type detailedCause struct {
-	error
 	lines []string // shell commands, options or lines of a file, which the cause introduces
 	step  SetupStep
-
-	procedure *Procedure // from which the problem was derived, or nil
-}
-
-func (c *detailedCause) Unwrap() error { return c.error }
-
-// details does not look further down the chain, where it would find those of another problem.
-func (p *Problem) details() detailedCause {
-	if cause, ok := p.Err.(*detailedCause); ok {
-		return *cause
-	}
-	return detailedCause{}
+	from  *Procedure // from which the problem was derived, or nil
 }
 
 // procedure returns nil unless the problem is printed as a procedure.
 func (p *Problem) procedure() *Procedure {
-	if procedure := p.details().procedure; procedure != nil && procedure.describes(p) {
-		return procedure
+	if p.from != nil && p.from.describes(p) {
+		return p.from
 	}
 	return nil
 }
@@ -47,8 +32,8 @@ func (p *Problem) Error() string {
 		return procedure.Error()
 	}
 	text, separator := p.Err.Error(), "; "
-	if lines := p.details().lines; len(lines) > 0 {
-		text += ":\n\t" + strings.Join(lines, "\n\t")
+	if len(p.lines) > 0 {
+		text += ":\n\t" + strings.Join(p.lines, "\n\t")
 		separator = "\n"
 	}
 	if len(p.SQL) > 0 {
@@ -74,7 +59,7 @@ func SQL(cause error, statements ...string) error { return &Problem{Err: cause, 
 // Command returns a problem that shell commands, options or lines of a configuration file fix.
 // The cause ends with the words that introduce them, such as "; restart with".
 func Command(cause error, lines ...string) error {
-	return &Problem{Err: &detailedCause{error: cause, lines: lines}}
+	return &Problem{Err: cause, lines: lines}
 }
 
 // SetupStep is a part of -setup that executes a problem's statements too.
@@ -89,5 +74,5 @@ const (
 
 // SQLOrSetup returns a problem that either the statements or a step of -setup fix.
 func SQLOrSetup(step SetupStep, cause error, statements ...string) error {
-	return &Problem{Err: &detailedCause{error: cause, step: step}, SQL: statements}
+	return &Problem{Err: cause, SQL: statements, step: step}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
@@ -32,7 +33,7 @@ func healthyFacts() *source.Facts {
 		Stream: &start.Facts{
 			Version: "17.2", Database: "shop", Settings: map[string]string{"wal_level": "logical"}, Slots: start.Usage{Most: 10}, End: 200,
 			Publication: &start.Publication{Inserts: true},
-			Slot:        &start.Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: 100},
+			Slot:        &dbstate.Slot{Type: "logical", Plugin: "pgoutput", Database: "shop", ConfirmedFlushLSN: 100},
 			Tables: []start.Table{{
 				OID: 1, Schema: "public", Name: "outbox", Kind: "r", Chosen: true, Published: true, Whole: outbox, Relation: outbox,
 			}},

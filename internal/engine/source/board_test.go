@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -15,7 +16,7 @@ import (
 func TestLagIgnoresEarlierSessions(t *testing.T) {
 	t.Parallel()
 	var b board
-	b.view.slotSample = &start.Sample{Facts: &start.Facts{End: 500, Slot: &start.Slot{ConfirmedFlushLSN: 100}}}
+	b.view.slotSample = &start.Sample{Facts: &start.Facts{End: 500, Slot: &dbstate.Slot{ConfirmedFlushLSN: 100}}}
 	before, _ := queue.New(queue.Config{Start: 9000})
 	b.attach(new(stream), Consumer{Delivery: before})
 	b.detach()
@@ -37,7 +38,7 @@ func TestStatusReportsWALUntilTheStreamHasReceivedIt(t *testing.T) {
 	m.board.attach(stalledReader{}, Consumer{Delivery: delivery})
 	for range 2 {
 		m.board.update(func(v *view) {
-			v.slotSample = &start.Sample{Facts: &start.Facts{End: walEnd, Slot: &start.Slot{ConfirmedFlushLSN: 100}}}
+			v.slotSample = &start.Sample{Facts: &start.Facts{End: walEnd, Slot: &dbstate.Slot{ConfirmedFlushLSN: 100}}}
 			v.markWAL()
 		})
 	}
@@ -57,7 +58,7 @@ func TestStatusReportsUnrelayedTablesUnlessTheSamplePredatesTheSession(t *testin
 	for sinceOpen, want := range map[time.Duration]string{time.Second: problem.Error(), -time.Second: ""} {
 		at := opened.Add(sinceOpen)
 		for _, v := range []view{
-			{mode: progress.Streams, openedAt: opened, slotSample: &start.Sample{At: at, Facts: &start.Facts{Slot: new(start.Slot)}, Tables: problem}},
+			{mode: progress.Streams, openedAt: opened, slotSample: &start.Sample{At: at, Facts: &start.Facts{Slot: new(dbstate.Slot)}, Tables: problem}},
 			{mode: progress.Polls, openedAt: opened, tableSample: &polling.Sample{At: at, Setup: problem}},
 		} {
 			m := &Manager{board: &board{view: v}}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -49,7 +50,7 @@ func (s *Settings) SlotUsage(ctx context.Context) (usage *SlotUsage, err error) 
 
 // UnusedSlotError describes a slot that remains after a switch to polling.
 func UnusedSlotError(name string) error {
-	return &replication.Remedy{
+	return &repair.Problem{
 		Err: fmt.Errorf("replication slot %q is not read in polling mode and retains WAL until it is dropped. %s", name, slotguard.DropWarning),
 		SQL: []string{"SELECT pg_drop_replication_slot(" + replication.Literal(name) + ")"},
 	}

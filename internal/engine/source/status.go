@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // Status is the database side of /status.
@@ -169,7 +169,7 @@ func (v *view) describeSlot(s *Status) {
 	}
 }
 
-func slotLabel(slot *start.Slot) SlotLabel {
+func slotLabel(slot *dbstate.Slot) SlotLabel {
 	_, lost := slot.Lost()
 	switch {
 	case slot == nil:

@@ -48,9 +48,9 @@ func TestOldCatalogRowsPredateANewSlot(t *testing.T) {
 	}
 	var layout dbstate.Layout
 	err = dbstate.EachColumn(t.Context(), dbstate.On(conn), []uint32{outbox.OID}, func(a dbstate.Attribute) {
-		dbstate.AddToLayout(&layout, a, publication.Entry(outbox.Relation))
+		layout.Add(a, publication.Entry(outbox.Relation))
 	})
-	if err != nil || dbstate.RepublishedSince(layout, xid) {
+	if err != nil || layout.RepublishedSince(xid) {
 		t.Errorf("the table seems to be republished since a new transaction (%v)", err)
 	}
 }

@@ -14,11 +14,11 @@ func (e Entry) Omits(a Attribute) bool { return a.Generated && !e.Carries(a) }
 // Omitted are the generated columns of a table that the relay does not read.
 type Omitted []schema.Column
 
-// OmitFromLayout records a column that an Entry omits.
-func OmitFromLayout(l *Layout, a Attribute) { l.omitted = append(l.omitted, a.Column) }
+// Omit records a column that an Entry omits.
+func (l *Layout) Omit(a Attribute) { l.omitted = append(l.omitted, a.Column) }
 
-// OmittedFrom returns the columns that OmitFromLayout has recorded.
-func OmittedFrom(table HasLayout) Omitted { return table.columnLayout().omitted }
+// Omitted returns the columns that Omit has recorded.
+func (l Layout) Omitted() Omitted { return l.omitted }
 
 // Explain corrects mismatch, which is routable's error for rel. The router sees only rel, so it calls an omitted column absent.
 func (o Omitted) Explain(mismatch error, rel *schema.Relation, routable func(*schema.Relation) error) error {

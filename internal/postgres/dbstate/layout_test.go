@@ -23,7 +23,7 @@ func TestCurrentNames(t *testing.T) {
 		{"once unpublished", "a,c", "a,b,c", ""},
 		{"once unpublished, beside a dropped column", "a,c", "a,b,", ""},
 	} {
-		names, certain := CurrentNames(Layout{names: strings.Split(c.layout, ",")}, strings.Split(c.written, ","))
+		names, certain := Layout{names: strings.Split(c.layout, ",")}.CurrentNames(strings.Split(c.written, ","))
 		if got := strings.Join(names, ","); got != c.want || certain != (c.want != "") {
 			t.Errorf("%s: got %q and %t, want %q", c.name, got, certain, c.want)
 		}
@@ -62,7 +62,7 @@ func TestCurrentNamesNeverTakesOneColumnForAnother(t *testing.T) {
 				written, want = append(written, name), append(want, columns[i])
 			}
 		}
-		got, certain := CurrentNames(Layout{names: columns}, written)
+		got, certain := Layout{names: columns}.CurrentNames(written)
 		if (certain || !slices.Contains(columns, "")) && !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %q became %q, but got %q", seed, then, columns, got)
 		}

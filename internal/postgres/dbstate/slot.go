@@ -34,12 +34,10 @@ type Slot struct {
 	Sync    string `json:"-"` // its sync_state, "" if it is no walsender
 	XminAge int64  `json:"-"` // age of catalog_xmin in transactions
 
-	senderIdle bool // not exported, because package start publishes this type's fields
+	// SenderIdle reports that the slot's walsender has sent everything, and waits for more WAL. It is false if the
+	// role may not see that process.
+	SenderIdle bool `json:"-"`
 }
-
-// SenderIdle reports that the slot's walsender has sent everything, and waits for more WAL. It is false if the
-// role may not see that process.
-func (s *Slot) SenderIdle() bool { return s.senderIdle }
 
 // LSN reads PostgreSQL's X/X notation, or null as zero.
 type LSN pglogrepl.LSN
@@ -136,7 +134,7 @@ func ReadSlots(ctx context.Context, conn *pgx.Conn, names ...string) (map[string
 	var name string
 	var row []byte
 	var s Slot
-	err := On(conn)(ctx, []any{&name, &row, &s.Holder, &s.Sync, &s.XminAge, &s.senderIdle}, func() error {
+	err := On(conn)(ctx, []any{&name, &row, &s.Holder, &s.Sync, &s.XminAge, &s.SenderIdle}, func() error {
 		slots[name] = new(s)
 		return json.Unmarshal(row, slots[name])
 	}, `SELECT s.slot_name::text, to_jsonb(s)::text, coalesce(a.application_name, ''), coalesce(r.sync_state, ''),

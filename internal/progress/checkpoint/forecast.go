@@ -10,12 +10,12 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // Forecast is what slot recovery would do if a relay started now.
@@ -100,7 +100,7 @@ func (c *config) predictDeleted(ctx context.Context, forecast *Forecast, publica
 
 // predictDistrust returns why a relay that acquired the slot now would start a recovery. The leader has already
 // judged an active slot, and a relay that cannot write its progress rows cannot record a recovery.
-func (c *config) predictDistrust(ctx context.Context, conn *pgx.Conn, rows, tracked []progress.Row, slot *start.Slot) (cause progress.RecoveryCause, _ error) {
+func (c *config) predictDistrust(ctx context.Context, conn *pgx.Conn, rows, tracked []progress.Row, slot *dbstate.Slot) (cause progress.RecoveryCause, _ error) {
 	if slot.Active {
 		return "", nil
 	}

@@ -20,19 +20,19 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // Stream describes a replication stream that has started and has not been read yet.
 type Stream struct {
 	Start replication.Position
-	Slot  start.Slot // as it was once the stream held it
+	Slot  dbstate.Slot // as it was once the stream held it
 	// Publication is the one through which the slot is read, or "" if that is unknown.
 	Publication string
 	// Remembered is how far this process had read the same server's WAL before, or 0.

@@ -14,14 +14,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // readSlot returns the relay's slot, and why it is unusable if it is. A slot of that name that
 // belongs to something else is left for package start to reject.
-func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*start.Slot, progress.RecoveryCause, error) {
+func (c *config) readSlot(ctx context.Context, conn *pgx.Conn) (*dbstate.Slot, progress.RecoveryCause, error) {
 	status, err := dbstate.ReadSlot(ctx, conn, c.Name)
-	slot := (*start.Slot)(status.Slot)
+	slot := status.Slot
 	_, invalidated := status.Lost()
 	switch {
 	case err != nil:
@@ -99,7 +98,7 @@ func (s *Session) trackable(rows []progress.Row) []progress.Row {
 
 // distrust returns why the slot may lack rows that follow the checkpoint. rows are those of all that can be tracked, and
 // moved says that the slot is beyond the stored limit. It must run in a transaction.
-func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progress.Row, slot *start.Slot, moved bool) (progress.RecoveryCause, error) {
+func (c *config) distrust(ctx context.Context, conn *pgx.Conn, all, rows []progress.Row, slot *dbstate.Slot, moved bool) (progress.RecoveryCause, error) {
 	if moved && len(rows) < len(all) { // no comparison would find the rows of the other tables
 		return progress.SlotRecreated, nil
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -45,7 +45,7 @@ func loadCheckpoints(t *testing.T, c *config, conn *pgx.Conn) []progress.Row {
 func recoveryCause(ctx context.Context, c *config, conn *pgx.Conn, all, tracked []progress.Row, moved bool) (progress.RecoveryCause, error) {
 	var cause progress.RecoveryCause
 	err := pinnedsql.Pinned(ctx, conn, func(ctx context.Context) (err error) {
-		cause, err = c.distrust(ctx, conn, all, tracked, new(start.Slot), moved)
+		cause, err = c.distrust(ctx, conn, all, tracked, new(dbstate.Slot), moved)
 		return err
 	})
 	return cause, err

@@ -19,7 +19,7 @@ import (
 
 // Slot is a replication slot and who reads it.
 type Slot struct {
-	start.Slot
+	dbstate.Slot
 	stamp  string        // when its statistics were last reset
 	sender string        // the walsender that streams it, by process and start; empty if none is seen
 	query  string        // the walsender's START_REPLICATION
@@ -107,11 +107,11 @@ func (s *Slot) Check(name, publication, database string) error {
 		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
 			"the rows whose events are missing are still in the table", name, reason)
 	}
-	err := s.Fits(name, database)
+	err := start.SlotFits(&s.Slot, name, database)
 	switch {
 	case err != nil:
 		return err
-	case (*dbstate.Slot)(&s.Slot).Ahead(s.end):
+	case s.Ahead(s.end):
 		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
 			"Nothing is deleted; follow the instructions in the relay's log", name, pglogrepl.LSN(s.ConfirmedFlushLSN), s.end)
 	case s.Temporary:
