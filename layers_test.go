@@ -35,7 +35,7 @@ var layers = [][]string{
 	{"internal/progress/eligibility", "replication/start"},
 	{"internal/progress"},
 	{"internal/progress/cursor"},
-	{"internal/progress/pinnedsql", "internal/postgres/snapshotsql", "internal/process", "router/registry"},
+	{"internal/progress/pinnedsql", "internal/process", "router/registry"},
 	{"internal/config", "router/kafka"},
 	{"internal/process/daemon", "internal/kafka/receipt"},
 	{"replication", "router"},

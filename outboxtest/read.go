@@ -13,7 +13,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -66,7 +65,7 @@ func (r *reader) readTables(ctx context.Context) error {
 // findTables returns the tables that the options match, except for partitions and children of others.
 func (r *reader) findTables(ctx context.Context) (tables []schema.Relation, err error) {
 	filter := &r.settings.Relay.Replication.Tables
-	selects, err := dbstate.Selector(ctx, r.query, filter, &filter.ExcludeTables)
+	selects, err := filter.Selector(ctx, r.query)
 	if err != nil {
 		return nil, err
 	}
@@ -128,14 +127,14 @@ func (r *reader) readTable(ctx context.Context, table *schema.Relation) error {
 func selectSQL(table *schema.Relation, position string) string {
 	columns := make([]string, len(table.Columns))
 	for i := range table.Columns {
-		columns[i] = fmt.Sprintf("CASE WHEN num_nulls(%[1]s) = 0 THEN format('%%s', %[1]s) END", replication.Quote(table.Columns[i].Name))
+		columns[i] = fmt.Sprintf("CASE WHEN num_nulls(%[1]s) = 0 THEN format('%%s', %[1]s) END", pgsession.Quote(table.Columns[i].Name))
 	}
 	// New rows may fill space that earlier tests have freed, so the command id orders the transaction's own.
 	order := "CASE WHEN age(t.xmin) <= 0 THEN t.cmin::text::bigint END NULLS FIRST, t.tableoid, t.ctid"
 	if table.Index(position) >= 0 {
-		order = replication.Quote("t", position) + ", " + order
+		order = pgsession.Quote("t", position) + ", " + order
 	}
-	return "SELECT " + strings.Join(columns, ", ") + " FROM " + replication.Quote(table.Namespace, table.Name) + " t ORDER BY " + order
+	return "SELECT " + strings.Join(columns, ", ") + " FROM " + pgsession.Quote(table.Namespace, table.Name) + " t ORDER BY " + order
 }
 
 func datums(texts []*string) []schema.Datum {

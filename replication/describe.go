@@ -33,7 +33,7 @@ func (s *Stream) Describe(ctx context.Context, rel *schema.Relation) error {
 			if err := describeColumns(ctx, conn, &described); err != nil {
 				return err
 			}
-			return NewTypes(conn).Describe(ctx, &described)
+			return dbstate.NewTypes(dbstate.On(conn)).Describe(ctx, &described)
 		})
 		return described.Columns, err
 	})
@@ -90,8 +90,8 @@ func (s *Stream) keepWaiting(ctx context.Context, waited time.Duration, reason e
 
 // describeColumns completes the columns that rel has.
 func describeColumns(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) error {
-	found := make(map[string]Attribute)
-	if err := EachColumn(ctx, conn, []uint32{rel.OID}, func(a Attribute) { found[a.Name] = a }); err != nil {
+	found := make(map[string]dbstate.Attribute)
+	if err := dbstate.ReadColumns(ctx, conn, []uint32{rel.OID}, func(a dbstate.Attribute) { found[a.Name] = a }); err != nil {
 		return err
 	}
 	for i := range rel.Columns {
@@ -100,34 +100,4 @@ func describeColumns(ctx context.Context, conn *pgx.Conn, rel *schema.Relation) 
 		col.Primary, col.NotNull, col.Default = a.Primary, a.NotNull, dbstate.DefaultIn(col, a)
 	}
 	return nil
-}
-
-// Attribute is a column as the catalog has it. Its Type is not looked up.
-type Attribute = dbstate.Attribute
-
-// Types looks types up that are not built in, each once.
-type Types = dbstate.Types
-
-// NewTypes makes a Types that knows none yet.
-func NewTypes(conn *pgx.Conn) *Types { return dbstate.NewTypes(dbstate.On(conn)) }
-
-// EachColumn looks up the columns of tables, in their order.
-func EachColumn(ctx context.Context, conn *pgx.Conn, tables []uint32, do func(Attribute)) error {
-	// The text of a default depends on the session settings.
-	return pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return dbstate.EachColumn(ctx, dbstate.On(conn), tables, do) })
-}
-
-// DescribeTable makes the Relation that a publication of the whole table would announce,
-// completed as Describe does it.
-func DescribeTable(ctx context.Context, conn *pgx.Conn, oid uint32) (*schema.Relation, error) {
-	table, identity, err := dbstate.Lookup(ctx, conn, oid)
-	if err != nil {
-		return nil, err
-	}
-	rel := &schema.Relation{OID: oid, Namespace: table.Schema, Name: table.Table, ReplicaIdentity: identity}
-	err = pgsession.Ensure(ctx, conn, func(ctx context.Context) error { return dbstate.AddColumns(ctx, dbstate.On(conn), rel) })
-	if err != nil {
-		return nil, fmt.Errorf("look up the columns of %s: %w", rel, err)
-	}
-	return rel, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -126,8 +127,8 @@ func (d *Decoder) message(c *cursor, h Handler) error {
 // connector does. The zero value chooses none, and then the server is not asked
 // for messages.
 type Prefixes struct {
-	Include List // message.prefix.include.list
-	Exclude List // message.prefix.exclude.list
+	Include dbstate.List // message.prefix.include.list
+	Exclude dbstate.List // message.prefix.exclude.list
 }
 
 // Enabled reports whether messages are wanted at all.

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // deniedLogin adds the repair to a login that failed with insufficient_privilege. That SQLSTATE has several
@@ -33,7 +34,7 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 			Cause:   err,
 			Details: []string{repair.RoleHazard},
 			Steps: []repair.Step{
-				repair.Run("On a managed service, grant its replication role. Otherwise", "ALTER ROLE "+Quote(config.User)+" REPLICATION"),
+				repair.Run("On a managed service, grant its replication role. Otherwise", "ALTER ROLE "+pgsession.Quote(config.User)+" REPLICATION"),
 				repair.Do("Restart the relay"),
 			},
 			Link: "docs/postgresql.md#role-and-publication",

@@ -3,6 +3,7 @@ package replication_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -34,4 +35,13 @@ func TestPrefixes(t *testing.T) {
 			}
 		}
 	}
+}
+
+func list(t *testing.T, text string) dbstate.List {
+	t.Helper()
+	l, err := dbstate.ParseList(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
 }

@@ -1,38 +1,18 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
-
-// EachRow runs a query and calls do for each row that was scanned into dst.
-func EachRow(ctx context.Context, conn *pgx.Conn, dst []any, do func() error, sql string, args ...any) error {
-	rows, err := conn.Query(ctx, sql, args...)
-	if err != nil {
-		return err
-	}
-	_, err = pgx.ForEachRow(rows, dst, do)
-	return err
-}
-
-// Quote makes an identifier of SQL.
-func Quote(parts ...string) string { return pgx.Identifier(parts).Sanitize() }
-
-// Literal makes a string constant of SQL, for statements that take no parameters.
-func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 // BeginReading opens a transaction that sees one moment: that of an exported snapshot, or now.
 // Texts are those of the stream, also through a pooler. Rows come in the order in which they
@@ -85,15 +65,6 @@ func ReadRows(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, sql str
 	return doErr
 }
 
-// ColumnsSQL names the columns as a SELECT takes them: the stream may have fewer than the table.
-func ColumnsSQL(rel *schema.Relation) string {
-	names := make([]string, len(rel.Columns))
-	for i := range rel.Columns {
-		names[i] = Quote(rel.Columns[i].Name)
-	}
-	return strings.Join(names, ", ")
-}
-
 // Reading tells what a query for a table's rows has failed with. One that does not fit into
 // memory would have failed each later one too.
 func Reading(rel *schema.Relation, err error) error {
@@ -109,19 +80,4 @@ func Reading(rel *schema.Relation, err error) error {
 		return fmt.Errorf("%w; if the table uses row-level security, the role needs BYPASSRLS. %s", err, repair.BypassHazard)
 	}
 	return err
-}
-
-// Name is the name of a table, in the fields Schema and Table. String formats it for messages, and SQL as an identifier.
-type Name = dbstate.Name
-
-// tableName is a name with or without its schema. A part in double quotes may have a dot in it.
-var tableName = regexp.MustCompile(`^(?:(?:"([^"]+)"|([^".]+))\.)?(?:"([^"]+)"|([^".]+))$`)
-
-// ParseName reads schema.table, or table alone for the schema public. The parts are taken as they are.
-func ParseName(text string) (Name, error) {
-	m := tableName.FindStringSubmatch(strings.TrimSpace(text))
-	if m == nil {
-		return Name{}, errors.New("is not a valid table name; use schema.table, with double quotes around a part that contains a dot")
-	}
-	return Name{Schema: cmp.Or(m[1]+m[2], "public"), Table: m[3] + m[4]}, nil
 }

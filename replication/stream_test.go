@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -85,13 +86,13 @@ func (c *collector) Confirmed() pglogrepl.LSN {
 
 func config(t *testing.T, db *pgtest.DB) start.Config {
 	t.Helper()
-	tables, err := replication.ParseList("public.outbox")
+	tables, err := dbstate.ParseList("public.outbox")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return start.Config{Config: replication.Config{
 		Connect:         func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(db.DSN) },
-		ApplicationName: "relay under test", Slot: db.Name, Publication: "outbox", Tables: replication.Filter{IncludeTables: tables},
+		ApplicationName: "relay under test", Slot: db.Name, Publication: "outbox", Tables: dbstate.Filter{IncludeTables: tables},
 	}}
 }
 

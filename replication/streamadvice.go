@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 )
 
@@ -18,7 +19,7 @@ func dropAndResend(slot string, cause error, details ...string) error {
 		Steps: []repair.Step{
 			repair.Do(repair.StopWALWriters + repair.AndStopPruner),
 			repair.Do("Stop all relays of this slot"),
-			repair.Run(slotguard.DropWarning+". To accept that", "SELECT pg_drop_replication_slot("+Literal(slot)+")"),
+			repair.Run(slotguard.DropWarning+". To accept that", "SELECT pg_drop_replication_slot("+pgsession.Literal(slot)+")"),
 			repair.StartOnce("If slot recovery is on, start the relay as usual. Otherwise, to resend the table's rows",
 				repair.With("snapshot.mode", "when_needed")),
 			repair.Do("If it exits because the publication is still missing, run the statement that it prints, and repeat the previous step"),
@@ -40,7 +41,7 @@ func writtenWithoutPublication(slot string, cause error) error {
 // skipTransaction advises to skip the transaction that is being read. The server skips one whose commit record starts
 // before the confirmed position.
 func (s *Stream) skipTransaction(cause error, details ...string) error {
-	advance := fmt.Sprintf("SELECT pg_replication_slot_advance(%s, '%s')", Literal(s.slot), s.dec.begin.CommitLSN+1)
+	advance := fmt.Sprintf("SELECT pg_replication_slot_advance(%s, '%s')", pgsession.Literal(s.slot), s.dec.begin.CommitLSN+1)
 	return &advanceAdvice{&repair.Procedure{
 		Cause:   cause,
 		Details: append(details, "Later events wait in the slot. As a last resort, these steps skip the whole transaction"),

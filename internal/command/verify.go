@@ -23,11 +23,11 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/verify"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -151,7 +151,7 @@ func hintAtCondition(err error, s *settings.Settings, condition string) error {
 	if !errors.As(err, new(*pgconn.PgError)) || !bareID.MatchString(condition) {
 		return err
 	}
-	selection := replication.Quote(s.Router.EventID) + " = " + replication.Literal(condition)
+	selection := pgsession.Quote(s.Router.EventID) + " = " + pgsession.Literal(condition)
 	return fmt.Errorf("%w; to select one event, use the condition %s", err, shell.Quote(selection))
 }
 

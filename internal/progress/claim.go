@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // The slot admits one reader, so there is no lease. A filter_until in the future is that of another server.
@@ -40,9 +40,9 @@ func (s Store) Claim(ctx context.Context, conn *pgx.Conn, c Claim) (rows int64, 
 	sql, limit := ownSQL, c.Limit.String()
 	if c.Migrated {
 		if s.Recover && !c.Discard {
-			sql += `, slot_seen = greatest(` + replication.Literal(limit) + `, ` + s.earlierLimitSQL() + `)` + keepCheckpointSQL
+			sql += `, slot_seen = greatest(` + pgsession.Literal(limit) + `, ` + s.earlierLimitSQL() + `)` + keepCheckpointSQL
 		} else {
-			sql += `, slot_seen = ` + replication.Literal(limit) + discardCheckpointSQL
+			sql += `, slot_seen = ` + pgsession.Literal(limit) + discardCheckpointSQL
 		}
 	}
 	tag, err := conn.Exec(ctx, s.fill(sql+ownedRowsSQL), s.Relay, s.Owner, SlotRowName(s.Relay), c.All, c.WalSender, limit)
@@ -55,6 +55,6 @@ func (s Store) Claim(ctx context.Context, conn *pgx.Conn, c Claim) (rows int64, 
 // earlierLimitSQL is the limit that an earlier stream stored on the same server, or NULL. A crash or a failover can set the
 // slot back. If a claim then lowered the limit, the delivered events in between would count as unsent, and as lost once pruned.
 func (s Store) earlierLimitSQL() string {
-	sameServer := replication.Literal(historyMarker + parseHistory(s.Owner).SystemID + " ")
+	sameServer := pgsession.Literal(historyMarker + parseHistory(s.Owner).SystemID + " ")
 	return `CASE WHEN checkpoint_at IS NOT NULL AND strpos(owner, ` + sameServer + `) > 0 AND slot_seen <= pg_current_wal_insert_lsn() THEN slot_seen END`
 }

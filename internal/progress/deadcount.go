@@ -9,7 +9,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
@@ -29,7 +28,7 @@ type OpenCount struct {
 func (s Store) CountOpen(ctx context.Context, conn *pgx.Conn, set OpenSet) (count OpenCount, _ error) {
 	// The order makes PostgreSQL use the index on the position.
 	inRange := fmt.Sprintf(`SELECT FROM %s o WHERE o.%[2]s >= lower(listed.r) AND o.%[2]s < upper(listed.r) ORDER BY o.%[2]s`,
-		set.TableSQL, replication.Quote(s.Position))
+		set.TableSQL, pgsession.Quote(s.Position))
 	sql := fmt.Sprintf(`SELECT
 		(SELECT count(*) FROM (SELECT FROM (SELECT unnest($1::text::int8multirange - %[3]s), %[2]d
 				UNION ALL SELECT unnest($1::text::int8multirange * %[3]s), 1) listed(r, most),

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // A redrive sends a dead letter and then the later events of its key, or the key would end on the dead letter. So the
@@ -44,7 +44,7 @@ func (s Store) UnneededForRedrive(tableSQL, keyColumn string) string {
 	if keyColumn == "" {
 		return s.before(`(SELECT min(at) FROM ` + positions + `)`)
 	}
-	key := replication.Quote(keyColumn) + "::text"
+	key := pgsession.Quote(keyColumn) + "::text"
 	// Of duplicate keys, a jsonb object keeps the last.
 	firstOfKey := fmt.Sprintf(`((SELECT jsonb_object_agg(value, at ORDER BY at DESC) FROM %s WHERE value IS NOT NULL) ->> %s)::int8`,
 		s.OpenRowsSQL(tableSQL, key), key)
@@ -54,7 +54,7 @@ func (s Store) UnneededForRedrive(tableSQL, keyColumn string) string {
 
 // before compares a row's position with a limit. NULL is no limit.
 func (s Store) before(limitSQL string) string {
-	return fmt.Sprintf(`coalesce(%s < %s, true)`, replication.Quote(s.Position), limitSQL)
+	return fmt.Sprintf(`coalesce(%s < %s, true)`, pgsession.Quote(s.Position), limitSQL)
 }
 
 // KeptAsDeadLetter reports whether any relay has recorded a position of a table as a dead letter. Position 0 always

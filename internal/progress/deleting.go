@@ -13,14 +13,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // deletedSuffix ends a stored doubt, so it must not change.
 const deletedSuffix = " right after they are inserted"
 
 // DeletedDoubt is the Row.Doubt of a table that lacked a row which the stream had just carried.
-func DeletedDoubt(table replication.Name) string {
+func DeletedDoubt(table dbstate.Name) string {
 	return "events are deleted from " + table.String() + deletedSuffix
 }
 
@@ -84,7 +83,7 @@ const (
 
 // FindDeleting returns the evidence for the first table that has any, or nil. It takes a stored doubt, or else the statistics.
 // prunerState is the pruner's state table. The connection may be closed after an error.
-func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState replication.Name) (*Deleting, error) {
+func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState dbstate.Name) (*Deleting, error) {
 	ctx, cancel := context.WithTimeout(ctx, deletingTimeout)
 	defer cancel()
 	store := StoreOf(cfg)
@@ -130,7 +129,7 @@ func FindDeleting(ctx context.Context, conn *pgx.Conn, cfg *Config, prunerState 
 
 // withoutPruned removes the tables on which the pruner has run, because the statistics count its deletions too. If
 // this role cannot read the pruner's state, that may be any of them.
-func withoutPruned(ctx context.Context, conn *pgx.Conn, state replication.Name, tables []dbstate.Deletions) ([]dbstate.Deletions, error) {
+func withoutPruned(ctx context.Context, conn *pgx.Conn, state dbstate.Name, tables []dbstate.Deletions) ([]dbstate.Deletions, error) {
 	found, err := dbstate.Outboxes(ctx, conn, func(name dbstate.Name) bool { return name == state }, dbstate.Details{})
 	switch {
 	case err != nil:

@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -36,13 +36,13 @@ func findDeleting(t *testing.T, db *pgtest.DB, conn *pgx.Conn, deletions int) st
 		}
 		return err
 	})
-	tables, err := replication.ParseList(`public\.outbox\d*`)
+	tables, err := dbstate.ParseList(`public\.outbox\d*`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := progress.Config{Name: db.Name, Position: "position", Tables: &replication.Filter{IncludeTables: tables},
-		Progress: replication.Name{Schema: "public", Table: "outbox_relay"}}
-	found, err := progress.FindDeleting(t.Context(), conn, &cfg, replication.Name{Schema: "public", Table: "outbox_pruner"})
+	cfg := progress.Config{Name: db.Name, Position: "position", Tables: &dbstate.Filter{IncludeTables: tables},
+		Progress: dbstate.Name{Schema: "public", Table: "outbox_relay"}}
+	found, err := progress.FindDeleting(t.Context(), conn, &cfg, dbstate.Name{Schema: "public", Table: "outbox_pruner"})
 	if err != nil {
 		t.Fatal(err)
 	}

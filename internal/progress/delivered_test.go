@@ -8,13 +8,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
-var store = progress.Store{Table: replication.Name{Schema: "public", Table: "outbox_relay"}, Relay: "relay", Position: "position"}
+var store = progress.Store{Table: dbstate.Name{Schema: "public", Table: "outbox_relay"}, Relay: "relay", Position: "position"}
 
 // newDB has a progress table without the optional columns, and a partitioned outbox whose
 // columns have the same names as some of them.

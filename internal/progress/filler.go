@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Filler is a position that state.dead lists only because two ranges were joined. The positions themselves would
@@ -58,7 +58,7 @@ func (s Store) WithoutFiller(ctx context.Context, conn *pgx.Conn, state *Redrive
 	withRows := fmt.Sprintf(`(SELECT coalesce(range_agg(run), '{}') FROM (SELECT int8range(min(at), max(at), '[]') AS run
 		FROM (SELECT at, at - dense_rank() OVER (ORDER BY at) AS island FROM unnest(%[3]s) listed(r), LATERAL (
 			SELECT o.%[1]s::int8 FROM %[2]s o WHERE o.%[1]s >= lower(listed.r) AND o.%[1]s < upper(listed.r) ORDER BY o.%[1]s) found(at)) numbered
-		GROUP BY island) runs)`, replication.Quote(s.Position), state.TableSQL, deadSQL)
+		GROUP BY island) runs)`, pgsession.Quote(s.Position), state.TableSQL, deadSQL)
 	// The guesses are that none, all, or all used ones of the positions without a row were discarded dead letters.
 	// A duplicate was subtracted only if its original was stored, which a crash prevents from some record on.
 	sql := fmt.Sprintf(`SELECT ($3::text::int8multirange - filler)::text FROM %s p,

@@ -10,20 +10,21 @@ import (
 	_ "embed"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 //go:embed table.sql
 var tableSQL string
 
 // CreateSQL returns the statement that creates a progress table unless it exists, with comments.
-func CreateSQL(table replication.Name) string {
+func CreateSQL(table dbstate.Name) string {
 	return strings.Replace(strings.TrimSpace(tableSQL), "$progress", table.SQL(), 1)
 }
 
 // MigrationSQL adds the optional columns to a progress table. It is idempotent, and safe
 // while relays of any version run.
-func MigrationSQL(table replication.Name) string {
+func MigrationSQL(table dbstate.Name) string {
 	return "ALTER TABLE " + table.SQL() +
 		" ADD COLUMN IF NOT EXISTS start_position bigint," +
 		" ADD COLUMN IF NOT EXISTS checkpoint_at timestamptz," +
@@ -40,8 +41,8 @@ func migratedSQL(oid string) string {
 }
 
 // MigratedSQL returns an SQL condition: the existing table needs no migration.
-func MigratedSQL(table replication.Name) string {
-	return migratedSQL(replication.Literal(table.SQL()) + "::regclass")
+func MigratedSQL(table dbstate.Name) string {
+	return migratedSQL(pgsession.Literal(table.SQL()) + "::regclass")
 }
 
 // Mode is how a table is relayed.

@@ -3,14 +3,14 @@ package progress
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
 func TestIncidentMessages(t *testing.T) {
 	t.Parallel()
-	store := Store{Table: replication.Name{Schema: "public", Table: "outbox_relay"}, Relay: "outbox_relay"}
-	deleted := Obstacle{Reason: DeletedDoubt(replication.Name{Schema: "public", Table: "outbox"})}
+	store := Store{Table: dbstate.Name{Schema: "public", Table: "outbox_relay"}, Relay: "outbox_relay"}
+	deleted := Obstacle{Reason: DeletedDoubt(dbstate.Name{Schema: "public", Table: "outbox"})}
 	reused := Obstacle{Reason: "positions were reused", Repair: "DO $$ the repair $$"}
 	newRelay := func(former peer) error {
 		former.Name, former.Rows = "former", []string{"former"}

@@ -3,19 +3,20 @@ package progress_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func TestNamesStayNamesInTheRepairOfASequence(t *testing.T) {
 	t.Parallel()
 	r := newRecoveryRig(t)
 	const odd = "$$; $_$ --"
-	outbox := replication.Name{Schema: "public", Table: "outbox" + odd}
-	named := progress.Store{Table: replication.Name{Schema: "public", Table: "progress" + odd}, Relay: "relay", Position: "position" + odd}
+	outbox := dbstate.Name{Schema: "public", Table: "outbox" + odd}
+	named := progress.Store{Table: dbstate.Name{Schema: "public", Table: "progress" + odd}, Relay: "relay", Position: "position" + odd}
 	execute(t, r.conn, progress.CreateSQL(named.Table))
-	execute(t, r.conn, `CREATE TABLE `+outbox.SQL()+` (`+replication.Quote(named.Position)+` bigserial); INSERT INTO `+outbox.SQL()+` VALUES (7)`)
+	execute(t, r.conn, `CREATE TABLE `+outbox.SQL()+` (`+pgsession.Quote(named.Position)+` bigserial); INSERT INTO `+outbox.SQL()+` VALUES (7)`)
 	row := progress.Row{Migrated: true}
 	r.must(r.conn.QueryRow(t.Context(), `INSERT INTO `+named.Table.SQL()+` (name, outbox, done) VALUES ('relay', $1::text::regclass, 0) RETURNING outbox::oid`,
 		outbox.SQL()).Scan(&row.OID))

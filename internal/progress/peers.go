@@ -10,7 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Progress is stored under slot.name, so a renamed relay, or that of a copied database, looks exactly like a second relay of the
@@ -149,7 +149,7 @@ func (p Peers) renameSQL(former peer) (statements []string) {
 	table := p.store.Table.SQL()
 	for _, name := range former.Rows {
 		renamed := p.store.Relay + strings.TrimPrefix(name, former.Name)
-		from, to := replication.Literal(name), replication.Literal(renamed)
+		from, to := pgsession.Literal(name), pgsession.Literal(renamed)
 		if slices.Contains(p.self.Rows, renamed) {
 			statements = append(statements, fmt.Sprintf(
 				"DELETE FROM %[1]s WHERE name = %s AND version = 0 AND outbox IN (SELECT outbox FROM %[1]s WHERE name = %[3]s)", table, to, from))
@@ -166,7 +166,7 @@ func (p Peers) FirstStartSQL() string {
 		return ""
 	}
 	return p.store.fill(`UPDATE $progress SET mode = 'polling', start_position = done WHERE version = 0 AND name = `) +
-		replication.Literal(p.store.Relay)
+		pgsession.Literal(p.store.Relay)
 }
 
 // OwnPublicationAdvice says how a second relay gets a provable first start.

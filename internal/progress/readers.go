@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Overlap says that a relay has a progress row for some rows of a table.
@@ -19,7 +19,7 @@ type Overlap struct {
 }
 
 // Overlaps finds the progress rows of all relays that concern some tables. It locks no outbox table.
-func Overlaps(ctx context.Context, conn *pgx.Conn, progress replication.Name, tables []uint32) ([]Overlap, error) {
+func Overlaps(ctx context.Context, conn *pgx.Conn, progress dbstate.Name, tables []uint32) ([]Overlap, error) {
 	rows, err := conn.Query(ctx, `SELECT given.root, p.name, tracked.root, array_agg(member)
 		FROM `+dbstate.MembersSQL("$1::oid[]")+` given
 			JOIN `+dbstate.MembersSQL("ARRAY(SELECT outbox::oid FROM "+progress.SQL()+")")+` tracked USING (member)
@@ -40,7 +40,7 @@ func Overlaps(ctx context.Context, conn *pgx.Conn, progress replication.Name, ta
 func (s Store) NextRowMeets(ctx context.Context, conn *pgx.Conn, tableSQL, condition string) (meets bool, _ error) {
 	err := conn.QueryRow(ctx, fmt.Sprintf(`SELECT (SELECT %s FROM %s
 		WHERE %[3]s > (SELECT least(done, gap_lo[1] - 1) FROM %[4]s p) ORDER BY %[3]s LIMIT 1) IS true`,
-		condition, tableSQL, replication.Quote(s.Position), s.rowsSQL())).Scan(&meets)
+		condition, tableSQL, pgsession.Quote(s.Position), s.rowsSQL())).Scan(&meets)
 	if err != nil {
 		return false, fmt.Errorf("compare %s with the progress of relay %s: %w", tableSQL, s.Relay, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -68,7 +69,7 @@ func (r recoveryRig) storeCheckpoint() {
 	r.must(err)
 	execute(r.t, r.conn, `DELETE FROM outbox_relay;
 		INSERT INTO outbox_relay (name, outbox, mode, fresh, done, start_position, checkpoint_at, state)
-		VALUES ('relay', 'events', 'replication', false, 10, 0, now(), `+replication.Literal(string(state))+`)`)
+		VALUES ('relay', 'events', 'replication', false, 10, 0, now(), `+pgsession.Literal(string(state))+`)`)
 }
 
 // recoverFrom returns the progress from which polling would continue.
@@ -223,7 +224,7 @@ func TestHaltKeepsTheLimitOfTheSlot(t *testing.T) {
 	for _, owner := range []string{progress.StreamOwner("relay", progress.History{SystemID: "1", Timeline: 2}), "an earlier release", ""} {
 		r.storeCheckpoint()
 		execute(t, r.conn, continueAfter(5)+`UPDATE outbox_relay SET slot_seen = '0/20', filter_until = '0/10',
-			owner = nullif(`+replication.Literal(owner)+`, '')`)
+			owner = nullif(`+pgsession.Literal(owner)+`, '')`)
 		before, err := store.LoadSlotRecord(t.Context(), r.conn)
 		r.must(err)
 		refusal := r.refuse()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // lockedCheckLimit is below pgsession.IdleLimit, so a check that waits for Kafka fails with its own error.
@@ -77,14 +77,14 @@ func (s Store) CloseDeadLetters(ctx context.Context, conn *pgx.Conn, state *Redr
 
 func (s Store) closeSQL(state *RedriveState, except, copied cursor.Ranges) string {
 	rest := fmt.Sprintf("%s - (%s::int8multirange - '%s' - (%s::int8multirange - coalesce(p.skipped, '{}')))",
-		deadSQL, replication.Literal(state.Closable), except.Multirange(), replication.Literal(state.Skipped))
+		deadSQL, pgsession.Literal(state.Closable), except.Multirange(), pgsession.Literal(state.Skipped))
 	change := deadChange{positions: rest, filler: "0", notFiller: fmt.Sprintf("'%s'::int8multirange", copied.Multirange())}
 	return `UPDATE ` + s.Table.SQL() + ` p SET state = ` + withDeadSQL("state", change) + ` WHERE ` + s.mineSQL()
 }
 
 // SetRedriveBookmark updates one row at a time, so that it cannot deadlock with the leader. Losing a bookmark is harmless.
 func (s Store) SetRedriveBookmark(ctx context.Context, conn *pgx.Conn, tables []uint32, bookmark string) error {
-	state := `state || jsonb_build_object('redriven', ` + replication.Literal(bookmark) + `::text)`
+	state := `state || jsonb_build_object('redriven', ` + pgsession.Literal(bookmark) + `::text)`
 	for _, table := range tables {
 		s.Outbox = table
 		if err := s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = `+state+` WHERE `+s.mineSQL()); err != nil {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -22,7 +22,7 @@ func TestSearchesCrossVacuumedPositionsQuickly(t *testing.T) {
 		END LOOP; END $$;
 		INSERT INTO outbox SELECT n, 2e12 + n FROM generate_series(1, 2000) n;
 		INSERT INTO outbox VALUES (1, 5e11), (2, 9e11)`)
-	conn, table := db.Connect(t), &cursor.Table{Name: replication.Name{Schema: "public", Table: "outbox"}, Position: "position"}
+	conn, table := db.Connect(t), &cursor.Table{Name: dbstate.Name{Schema: "public", Table: "outbox"}, Position: "position"}
 	repeat := func(step func(context.Context) (done bool, err error)) {
 		t.Helper()
 		for steps, done := 1, false; !done; steps++ {

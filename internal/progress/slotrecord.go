@@ -88,7 +88,7 @@ func (r SlotRecord) Exceeded(confirmed pglogrepl.LSN, now History) bool {
 
 // slotRowsSQL selects the rows that hold the record.
 func (s Store) slotRowsSQL() string {
-	return "name IN (" + replication.Literal(s.Relay) + ", " + replication.Literal(SlotRowName(s.Relay)) + ") AND mode = 'replication'"
+	return "name IN (" + pgsession.Literal(s.Relay) + ", " + pgsession.Literal(SlotRowName(s.Relay)) + ") AND mode = 'replication'"
 }
 
 // runningWithin is how recently a relay must have written its limit to count as running.

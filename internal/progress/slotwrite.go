@@ -10,7 +10,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Raised is the result of RaiseLimit.
@@ -73,8 +72,8 @@ func (s Store) ForgetLimit(ctx context.Context, conn *pgx.Conn) error {
 
 // AcceptSlot replaces the limit with the position of a slot that no relay has read yet.
 func (s Store) AcceptSlot(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN, h History) error {
-	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET slot_seen = `+replication.Literal(at.String())+`, filter_until = NULL,
-		owner = `+replication.Literal(StreamOwner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.slotRowsSQL())
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET slot_seen = `+pgsession.Literal(at.String())+`, filter_until = NULL,
+		owner = `+pgsession.Literal(StreamOwner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.slotRowsSQL())
 }
 
 // BeginSnapshot sets SlotRecord.SnapshotUnfinished.

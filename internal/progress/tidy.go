@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // A setup reads the relay's mode without a lock, so a switch can overtake it. Version 0 marks a row
@@ -68,5 +68,5 @@ func (s Store) mixedModes() error {
 	return Misconfigured(repair.SQL(
 		fmt.Errorf("the rows of relay %s in %s name different modes; polling all tables first may send duplicates, and is safe only %s",
 			s.Relay, s.Table, repair.IfRowsAreKept),
-		s.fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+replication.Literal(s.Relay)))
+		s.fill(`UPDATE $progress SET mode = 'polling', version = version + 1 WHERE name = `)+pgsession.Literal(s.Relay)))
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // HasCheckpoint is false for the position that the setup SQL stores, because older rows may
@@ -84,15 +84,15 @@ func (s Store) rowToPolling(ctx context.Context, conn *pgx.Conn, row *Row, r Rec
 // acceptUncheckedSQL is acceptAllSQL for a row that is already polled.
 func (s Store) acceptUncheckedSQL(row *Row) string {
 	return fmt.Sprintf("UPDATE %s SET state = state - 'unchecked', version = version + 1 WHERE name = %s AND outbox = %d",
-		s.Table.SQL(), replication.Literal(s.Relay), row.OID)
+		s.Table.SQL(), pgsession.Literal(s.Relay), row.OID)
 }
 
 // acceptAllSQL returns the statement with which an operator starts a recovery that may be incomplete.
-func (s Store) acceptAllSQL() string { return s.fill(toPollingSQL) + replication.Literal(s.Relay) }
+func (s Store) acceptAllSQL() string { return s.fill(toPollingSQL) + pgsession.Literal(s.Relay) }
 
 // clearDoubtSQL returns the statement with which an operator removes Row.Doubt.
 func (s Store) clearDoubtSQL() string {
-	return s.fill(`UPDATE $progress SET doubt = NULL WHERE name = `) + replication.Literal(s.Relay)
+	return s.fill(`UPDATE $progress SET doubt = NULL WHERE name = `) + pgsession.Literal(s.Relay)
 }
 
 // DropSlotIfPolled drops the relay's slot if it is unreadable, but only while all tables are polled.

@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -25,7 +24,7 @@ type OrderWatch struct {
 }
 
 // WatchOrder returns the watch for the rows of a table. position is the column that sorts them, or "" if none does.
-func WatchOrder(rel *schema.Relation, chosen replication.Selection, position string) *OrderWatch {
+func WatchOrder(rel *schema.Relation, chosen dbstate.RowSelection, position string) *OrderWatch {
 	w := &OrderWatch{position: position, column: rel.Index(position)}
 	unpublished := position != "" && w.column < 0
 	w.silent = chosen.OrderBy != "" || unpublished
@@ -88,7 +87,7 @@ func OrderAdvice(ctx context.Context, c *Config) string {
 }
 
 func hasRowWithoutPosition(ctx context.Context, conn *pgx.Conn, tables []*dbstate.Table, position string) (found bool, err error) {
-	column := replication.Quote(position)
+	column := pgsession.Quote(position)
 	search := pgsession.Tx{ReadOnly: true, Settings: pgsession.Settings{"statement_timeout": orderScanTimeout, "row_security": "off"}}
 	err = search.Run(ctx, conn, func(ctx context.Context) error {
 		for _, t := range tables {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -25,7 +25,7 @@ func TestOrderWatchReportsTheFirstUnorderedRow(t *testing.T) {
 		"given order":             {position: "position", orderBy: "created_at", values: []string{"0", "0"}},
 		"column is not published": {position: "other", values: []string{"0", "0"}},
 	} {
-		watch := progress.WatchOrder(table, replication.Selection{OrderBy: test.orderBy}, test.position)
+		watch := progress.WatchOrder(table, dbstate.RowSelection{OrderBy: test.orderBy}, test.position)
 		var reported []int
 		for i, value := range test.values {
 			datum := schema.Datum{Kind: schema.Text, Bytes: []byte(value)}

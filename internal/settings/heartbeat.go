@@ -15,7 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/heartbeat"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -80,7 +80,7 @@ func (s *Settings) checkHeartbeatQuery() error {
 }
 
 // mayBeOutbox looks for an unqualified table in public and in each schema that table.include.list spells out.
-func mayBeOutbox(tables *replication.Filter, name replication.Name) bool {
+func mayBeOutbox(tables *dbstate.Filter, name dbstate.Name) bool {
 	if name.Schema != "" {
 		return tables.Match(name.Schema, name.Table)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
 )
@@ -26,7 +25,7 @@ func (s *Settings) declarePolling(g *options.Group) {
 	p := &s.Polling
 	options.Parsed(g, &s.Relay.Mode, "mode", string(progress.Streams), "replication reads events from the WAL, polling queries the outbox table", word[progress.Mode], options.OneOf(string(progress.Streams), string(progress.Polls)))
 	g.String(&p.Position, "table.field.position", progress.DefaultPosition, "serial or identity `column` that numbers the events; polling mode reads them in this order, and slot recovery uses it to find the undelivered rows")
-	options.Parsed(g, &p.Progress, "progress.table", progress.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", replication.ParseName, options.Identifier())
+	options.Parsed(g, &p.Progress, "progress.table", progress.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", dbstate.ParseName, options.Identifier())
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }
@@ -68,8 +67,8 @@ func parseSnapshotMode(text string) (start.SnapshotMode, error) {
 // declareTables adds the lists that choose tables, messages and columns.
 func (s *Settings) declareTables(g *options.Group) {
 	t, m := &s.Relay.Replication.Tables, &s.Relay.Replication.Messages
-	list := func(dst *replication.List, name, def, help string) {
-		options.Parsed(g, dst, name, def, help, replication.ParseList)
+	list := func(dst *dbstate.List, name, def, help string) {
+		options.Parsed(g, dst, name, def, help, dbstate.ParseList)
 	}
 	list(&t.IncludeTables, "table.include.list", sharedfile.DefaultTable, "outbox `tables`, as comma-separated regular expressions that match the full schema.table name")
 	list(&t.ExcludeTables, "table.exclude.list", "", "treat all but these `tables` as outbox tables; alternative to table.include.list")
@@ -93,10 +92,10 @@ func (s *Settings) chooseTables(set *options.Set) {
 	others := !t.ExcludeTables.Empty() || !t.IncludeSchemas.Empty() || !t.ExcludeSchemas.Empty()
 	messages := s.Relay.Replication.Messages.Enabled()
 	if (others || messages) && set.Source("table.include.list").Kind == options.Default {
-		t.IncludeTables = replication.List{}
+		t.IncludeTables = dbstate.List{}
 	}
 	t.None = messages && !others && t.IncludeTables.Empty()
-	*dbstate.OwnTablesOf(&t.ExcludeTables) = dbstate.OwnTables{Progress: s.Polling.Progress, PrunerState: s.prunerState()}
+	t.Own = dbstate.OwnTables{Progress: s.Polling.Progress, PrunerState: s.prunerState()}
 }
 
 // checkPolling refuses what a table cannot give.

@@ -19,6 +19,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -91,7 +92,7 @@ func (j *setupJudge) pruner(ctx context.Context, config *provision.Config, asIts
 		return nil
 	}
 	checked := pruner.Build(prometheus.NewRegistry(), zerolog.Nop(), io.Discard)
-	checked.Inbox.Tables = slices.DeleteFunc(slices.Clone(checked.Inbox.Tables), func(name replication.Name) bool {
+	checked.Inbox.Tables = slices.DeleteFunc(slices.Clone(checked.Inbox.Tables), func(name dbstate.Name) bool {
 		return slices.Contains(j.result.MissingInboxes, name)
 	})
 	return prunerErrors(prune.Check(ctx, checked))
@@ -122,7 +123,7 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 	if wrongPassword {
 		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
 			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
-			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, replication.Quote(role.Name)))
+			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, pgsession.Quote(role.Name)))
 	}
 	if pgsession.RejectedByPooler(err) {
 		j.report.Warning("the " + program + " cannot log in, and the setup does not configure the pooler: " + err.Error())

@@ -13,7 +13,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -89,7 +88,7 @@ func (d *Database) slotDelivery(ctx context.Context, conn *pgx.Conn) (delivery, 
 		return delivery{pending: nonePending}, nil
 	}
 	// A slot never again decodes a transaction that is older than its catalog_xmin.
-	return delivery{pending: dbstate.AgeSQL("xmin") + " <= age(" + replication.Literal(horizon) + "::xid)", running: active}, nil
+	return delivery{pending: dbstate.AgeSQL("xmin") + " <= age(" + pgsession.Literal(horizon) + "::xid)", running: active}, nil
 }
 
 // pollingBacklog follows the rows that were undelivered at the first check.
@@ -119,7 +118,7 @@ func (b *pollingBacklog) delivery(ctx context.Context, conn *pgx.Conn) (delivery
 			left = t.scanned // no index finds undelivered rows, so a wider range could read the whole table
 		}
 		sql := fmt.Sprintf("SELECT coalesce(min(%[1]s), 1), coalesce(max(%[1]s), 0) FROM %[2]s WHERE %[1]s BETWEEN $1::int8 AND $2::int8 AND %[3]s",
-			replication.Quote(cfg.Position), t.from, undelivered)
+			pgsession.Quote(cfg.Position), t.from, undelivered)
 		if err := conn.QueryRow(ctx, sql, left.first, left.last).Scan(&left.first, &left.last); err != nil {
 			return state, err
 		}

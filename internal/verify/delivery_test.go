@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/internal/verify"
@@ -42,7 +43,7 @@ func outboxesIn(t *testing.T, db *pgtest.DB) *outboxes {
 	}
 	setup := ddl.Setup{Name: o.Name, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Tables: []string{"public.a", "public.b"}}
 	statements, setupErr := setup.SQL()
-	tables, tablesErr := replication.ParseList("public.a,public.b")
+	tables, tablesErr := dbstate.ParseList("public.a,public.b")
 	routing, routingErr := pipeline.Options{}.WithRouting(router.DefaultOptions())
 	connection, connectionErr := pgx.ParseConfig(o.DSN)
 	if err := errors.Join(setupErr, tablesErr, routingErr, connectionErr); err != nil {
@@ -56,7 +57,7 @@ func outboxesIn(t *testing.T, db *pgtest.DB) *outboxes {
 	o.config.Replication.Config = replication.Config{
 		Connect: func() (*pgx.ConnConfig, error) { return connection.Copy(), nil },
 		Slot:    o.Name,
-		Tables:  replication.Filter{IncludeTables: tables},
+		Tables:  dbstate.Filter{IncludeTables: tables},
 	}
 	o.config.Polling = &progress.Config{Dial: o.config.Replication.Dial, Name: o.Name, Progress: setup.Progress, Position: setup.Position}
 	return o

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/shell"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // maxKeyBytes bounds the key list, so that the command stays within a terminal's line length.
@@ -138,7 +138,7 @@ func (p *repairPlan) boundedCondition() string {
 func (p *repairPlan) keyCondition() string {
 	var literals []string
 	for _, key := range slices.Sorted(maps.Keys(p.keys)) {
-		literals = append(literals, replication.Literal(key))
+		literals = append(literals, pgsession.Literal(key))
 	}
 	listed := p.table.KeyColumn + " IN (" + strings.Join(literals, ", ") + ")"
 	null := p.table.KeyColumn + " IS NULL"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -65,7 +66,7 @@ func (r *Replay) runTable(ctx context.Context, p *repairPlan, selected func(*Row
 		open = 0
 		return h.Commit(replication.Commit{CommitLSN: r.LSN(), EndLSN: r.LSN()})
 	}
-	err := r.database.scanTable(ctx, t, replication.Selection{Where: p.boundedCondition(), OrderBy: t.orderBy()}, func(row *Row) error {
+	err := r.database.scanTable(ctx, t, dbstate.RowSelection{Where: p.boundedCondition(), OrderBy: t.orderBy()}, func(row *Row) error {
 		if !selected(row) {
 			return nil
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -45,7 +46,7 @@ func (s selection) Scan(ctx context.Context, visit func(*Row) error) error {
 			t.scanned = allPositions
 		}
 	}
-	return s.eachTable(func(t *sourceTable, rows replication.Selection) error {
+	return s.eachTable(func(t *sourceTable, rows dbstate.RowSelection) error {
 		if s.sorted {
 			rows.OrderBy = t.orderBy()
 		}
@@ -63,7 +64,7 @@ func (s selection) Scan(ctx context.Context, visit func(*Row) error) error {
 
 // Estimate asks PostgreSQL's planner.
 func (s selection) Estimate(ctx context.Context) (total int, err error) {
-	err = s.eachTable(func(t *sourceTable, rows replication.Selection) error {
+	err = s.eachTable(func(t *sourceTable, rows dbstate.RowSelection) error {
 		var explained []struct {
 			Plan struct {
 				Rows float64 `json:"Plan Rows"`
@@ -80,13 +81,13 @@ func (s selection) Estimate(ctx context.Context) (total int, err error) {
 	return total, err
 }
 
-func (s selection) eachTable(do func(*sourceTable, replication.Selection) error) error {
+func (s selection) eachTable(do func(*sourceTable, dbstate.RowSelection) error) error {
 	for _, t := range s.tables {
 		condition, included := s.conditions[t.Name]
 		if !included {
 			continue
 		}
-		err := do(t, replication.Selection{Where: condition})
+		err := do(t, dbstate.RowSelection{Where: condition})
 		if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
 			return replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
 		}

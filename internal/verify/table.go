@@ -12,6 +12,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -75,7 +76,7 @@ var creationTimeName = regexp.MustCompile(`(?i)^((created|inserted|occurred)_?(a
 func findTimeColumn(rel *schema.Relation, named string) (string, error) {
 	for _, c := range rel.Columns {
 		if c.TypeOID == pgtype.TimestamptzOID && (c.Name == named || named == "" && creationTimeName.MatchString(c.Name)) {
-			return replication.Quote(c.Name), nil
+			return pgsession.Quote(c.Name), nil
 		}
 	}
 	if named != "" {
@@ -100,7 +101,7 @@ func (t *Table) findOrder(ctx context.Context, conn *pgx.Conn, oid uint32, posit
 		return fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
 	if numbered {
-		t.PositionColumn = replication.Quote(position)
+		t.PositionColumn = pgsession.Quote(position)
 	}
 	switch {
 	case numbered || t.OrderBy != "":

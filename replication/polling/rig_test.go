@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
@@ -26,7 +27,7 @@ const patience = time.Minute
 // config reads public.outbox over connections to dsn.
 func config(t testing.TB, dsn, owner string) progress.Config {
 	t.Helper()
-	list, err := replication.ParseList("public.outbox.*")
+	list, err := dbstate.ParseList("public.outbox.*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +40,7 @@ func config(t testing.TB, dsn, owner string) progress.Config {
 			config.DefaultQueryExecMode = pgx.QueryExecModeExec
 			return pgx.ConnectConfig(ctx, config)
 		},
-		Name: "relay", Owner: owner, Tables: &replication.Filter{IncludeTables: list}, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Lease: time.Second, Pause: 50 * time.Millisecond,
+		Name: "relay", Owner: owner, Tables: &dbstate.Filter{IncludeTables: list}, Progress: progress.DefaultProgress, Position: progress.DefaultPosition, Lease: time.Second, Pause: 50 * time.Millisecond,
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/snapshotsql"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -72,7 +71,7 @@ func (s *Source) warnAboutOlderRows(ctx context.Context, o *outbox, row *progres
 	default:
 		return nil
 	}
-	condition := fmt.Sprintf("%s <= %d", replication.Quote(s.cfg.Position), last)
+	condition := fmt.Sprintf("%s <= %d", pgsession.Quote(s.cfg.Position), last)
 	var rows int64
 	err := s.conn.QueryRow(ctx, `SELECT count(*) FROM (SELECT FROM `+o.SQL()+` WHERE `+condition+` LIMIT $1) older`, maxCounted).Scan(&rows)
 	if err != nil {
@@ -101,7 +100,7 @@ func (s *Source) readOlderRows(ctx, stop context.Context, conn *pgx.Conn, o *out
 		return err
 	}
 	s.report.SnapshotBegins(o.String())
-	sql := snapshotsql.OlderRows(o.rel, o.SQL(), s.cfg.Selection, s.cfg.Position, o.read.Done)
+	sql := s.cfg.Selection.OlderRowsSQL(o.rel, o.SQL(), s.cfg.Position, o.read.Done)
 	rows, order := 0, progress.WatchOrder(o.rel, s.cfg.Selection, s.cfg.Position)
 	s.sending = o
 	var turn sync.Mutex // guards the Source

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -269,7 +269,7 @@ func TestRowsFromBefore(t *testing.T) {
 	setUp(t, db, standard("public.outbox"))
 	write(t, db.Connect(t), "new")
 	cfg := config(t, db.DSN, "a")
-	cfg.Before, cfg.Selection = true, replication.Selection{Where: "published_at IS NULL -- not sent", OrderBy: "payload"}
+	cfg.Before, cfg.Selection = true, dbstate.RowSelection{Where: "published_at IS NULL -- not sent", OrderBy: "payload"}
 	for _, want := range [][]string{{"a", "b", "new"}, {"newer"}} {
 		r := run(t, cfg, newEvents(), newCollector())
 		rows(r).want(t, want...)

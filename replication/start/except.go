@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // exceptClause is the EXCEPT clause of a publication FOR ALL TABLES.
@@ -53,7 +53,7 @@ func (c exceptClause) includeOutboxesSQL(publication string) string {
 			kept = append(kept, "TABLE ONLY "+e.quotedName)
 		}
 	}
-	sql := "ALTER PUBLICATION " + replication.Quote(publication) + " SET ALL TABLES"
+	sql := "ALTER PUBLICATION " + pgsession.Quote(publication) + " SET ALL TABLES"
 	if len(kept) > 0 {
 		sql += " EXCEPT (" + strings.Join(kept, ", ") + ")"
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -56,7 +57,7 @@ func TestAdviceToPublishTableDoesNotBreakApplicationWrites(t *testing.T) {
 	db := pgtest.NewDB(t)
 	cfg := config(t, db)
 	cfg.CreateSlot = true
-	db.Exec(t, `CREATE TABLE outbox (id int, payload text); CREATE PUBLICATION `+replication.Quote(cfg.Publication))
+	db.Exec(t, `CREATE TABLE outbox (id int, payload text); CREATE PUBLICATION `+pgsession.Quote(cfg.Publication))
 	err := relayOnce(within(t), cfg, newEvents())
 	remedy, ok := errors.AsType[*replication.Remedy](err)
 	if !ok {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -104,7 +105,7 @@ func (j *judge) slotWithoutPosition() error {
 		Steps: []repair.Step{
 			repair.Do(repair.StopWALWriters),
 			repair.Run("To drop the slot if it still has no position", "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = "+
-				replication.Literal(j.cfg.Slot)+" AND database = current_database() AND confirmed_flush_lsn IS NULL"),
+				pgsession.Literal(j.cfg.Slot)+" AND database = current_database() AND confirmed_flush_lsn IS NULL"),
 			repair.Do("Start the relay. If it exits, follow its new message"),
 			repair.Do(repair.AwaitStreaming),
 			repair.Do(repair.StartWriters + ". " + repair.WriteAllAgain),

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -12,7 +13,7 @@ func TestRestoredOutboxIsNoFirstStart(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewDB(t)
 	cfg := config(t, db)
-	db.Exec(t, twoRows+"; COMMENT ON TABLE outbox IS "+replication.Literal(dbstate.Mark(cfg.Slot)))
+	db.Exec(t, twoRows+"; COMMENT ON TABLE outbox IS "+pgsession.Literal(dbstate.Mark(cfg.Slot)))
 	_, err := open(t, cfg)
 	wantProblem(t, err, replication.Human, "slot_missing", "events may be missing")
 

@@ -60,7 +60,7 @@ func TestIncidentMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := running()
-			w.Progress = replication.Name{Schema: "public", Table: "outbox_relay"}
+			w.Progress = dbstate.Name{Schema: "public", Table: "outbox_relay"}
 			provoke(w)
 			problems := Decide(&w.Config, &w.Facts, &w.Memory).Problems
 			if len(problems) == 0 {

@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A message prefix withdraws the default of table.include.list, so adding one can leave a relay without the table that it
@@ -69,7 +68,7 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 
 // progressRows returns none if the role cannot read the progress table, and so cannot have used it.
 func (c *Config) progressRows(ctx context.Context, conn *pgx.Conn) ([]progress.Listing, error) {
-	if c.Progress == (replication.Name{}) {
+	if c.Progress == (dbstate.Name{}) {
 		return nil, nil
 	}
 	access, err := progress.ReadAccess(ctx, conn, c.Progress, "")

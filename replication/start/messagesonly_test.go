@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -31,12 +31,12 @@ func TestRelayOfMessagesDoesNotDescribeEveryPublishedTable(t *testing.T) {
 	db := pgtest.NewDB(t)
 	db.Exec(t, twoRows+`; CREATE PUBLICATION outbox FOR ALL TABLES WITH (publish = 'insert');
 		DO $$ BEGIN FOR n IN 1..100 LOOP EXECUTE format('CREATE TABLE other_%s (n int)', n); END LOOP; END $$`)
-	prefixes, err := replication.ParseList("outbox")
+	prefixes, err := dbstate.ParseList("outbox")
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := config(t, db)
-	cfg.Tables, cfg.Messages.Include, cfg.CreateSlot = replication.Filter{None: true}, prefixes, true
+	cfg.Tables, cfg.Messages.Include, cfg.CreateSlot = dbstate.Filter{None: true}, prefixes, true
 	var described describedTables
 	cfg.Connect = func() (*pgx.ConnConfig, error) {
 		parsed, err := pgx.ParseConfig(db.DSN)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -38,7 +39,7 @@ func (j *judge) marker() {
 		Cause:   replication.Configuration.Problem("snapshot_unfinished", problem, name),
 		Details: []string{rename + ", as the link describes", "Only if a snapshot of this relay was interrupted, follow these steps"},
 		Steps: []repair.Step{
-			repair.Run(fmt.Sprintf("To drop slot %q, whose events the other one has too", ahead), "SELECT pg_drop_replication_slot("+replication.Literal(ahead)+")"),
+			repair.Run(fmt.Sprintf("To drop slot %q, whose events the other one has too", ahead), "SELECT pg_drop_replication_slot("+pgsession.Literal(ahead)+")"),
 			repair.StartOnce("To repeat the snapshot", repair.With("snapshot.mode", "always")),
 		},
 		Link: dbstate.RenameRecipe,

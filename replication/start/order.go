@@ -7,12 +7,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // selection returns the rows to read from a table. Without an explicit order, they are sorted
 // by the position column if a sequence numbers it. That column is then returned too.
-func (s *Snapshot) selection(ctx context.Context, t *Table) (_ replication.Selection, position string, _ error) {
+func (s *Snapshot) selection(ctx context.Context, t *Table) (_ dbstate.RowSelection, position string, _ error) {
 	chosen := s.chosen
 	if chosen.OrderBy != "" {
 		return chosen, "", nil

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -14,7 +14,7 @@ func TestSnapshotSortsByPosition(t *testing.T) {
 	db := pgtest.NewDB(t)
 	db.Exec(t, `CREATE TABLE outbox (id int PRIMARY KEY, position bigserial, payload text DEFAULT '-');
 		INSERT INTO outbox VALUES (2, 2, 'b'), (3, 1, 'a'), (1, 3, 'c')`)
-	for selection, want := range map[replication.Selection]string{
+	for selection, want := range map[dbstate.RowSelection]string{
 		{Position: "position"}:                "abc",
 		{Position: "position", OrderBy: "id"}: "cba",
 		{Position: "id"}:                      "bac", // it has no sequence

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -115,11 +116,11 @@ func PublicationSQL(cfg *Config, f *Facts) string {
 	case cfg.Autocreate == NoTables || len(names) == 0:
 		scope, updates = "", ""
 	}
-	return fmt.Sprintf("CREATE PUBLICATION %s%s WITH (publish = 'insert%s'%s)", replication.Quote(cfg.Publication), scope, updates, viaRoot)
+	return fmt.Sprintf("CREATE PUBLICATION %s%s WITH (publish = 'insert%s'%s)", pgsession.Quote(cfg.Publication), scope, updates, viaRoot)
 }
 
 func commentSQL(publication, text string) string {
-	return fmt.Sprintf("COMMENT ON PUBLICATION %s IS %s", replication.Quote(publication), replication.Literal(text))
+	return fmt.Sprintf("COMMENT ON PUBLICATION %s IS %s", pgsession.Quote(publication), pgsession.Literal(text))
 }
 
 // NoInserts refuses a publication that publishes no new row.
@@ -131,7 +132,7 @@ func NoInserts(publication string) error {
 // republish are the statements that take a table's row filter and column list away, and
 // leave the publication's other tables alone.
 func (j *judge) republish(t *Table) []string {
-	alter := "ALTER PUBLICATION " + replication.Quote(j.cfg.Publication)
+	alter := "ALTER PUBLICATION " + pgsession.Quote(j.cfg.Publication)
 	return []string{"BEGIN", alter + " DROP TABLE " + t.quoted(), alter + " ADD TABLE " + t.quoted(), "COMMIT"}
 }
 

@@ -5,16 +5,16 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // readRecord must follow the reading of the slot. A failed query must not count as an empty record, which would
 // make a replaced slot look intact. The one exception is a locked progress table: an existing slot is then
 // streamed, and its position is judged once the table is free.
 func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
-	if s.cfg.Progress == (replication.Name{}) || f.Standby {
+	if s.cfg.Progress == (dbstate.Name{}) || f.Standby {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)

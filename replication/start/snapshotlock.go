@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // While a snapshot is taken nobody streams, so the slot itself keeps no second
@@ -40,7 +39,7 @@ func (s *Session) unlockSnapshot(ctx context.Context) error {
 func (s *Session) execLock(ctx context.Context, action, sql string) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if err := s.link.Exec(ctx, strings.Replace(sql, "$1", replication.Literal(s.cfg.Slot), 1)).Close(); err != nil {
+	if err := s.link.Exec(ctx, strings.Replace(sql, "$1", pgsession.Literal(s.cfg.Slot), 1)).Close(); err != nil {
 		return fmt.Errorf("%s the lock for the snapshot of slot %q: %w", action, s.cfg.Slot, err)
 	}
 	return nil

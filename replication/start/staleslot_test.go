@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -46,7 +46,7 @@ func newStaleSlot(t *testing.T) *staleSlot {
 	t.Helper()
 	db := pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{}))
 	p := &staleSlot{db: db, cfg: config(t, db)}
-	tables, err := replication.ParseList("public.outbox,public.tenant")
+	tables, err := dbstate.ParseList("public.outbox,public.tenant")
 	must(t, err)
 	p.cfg.Tables.IncludeTables, p.cfg.Recover, p.cfg.Progress = tables, true, progress.DefaultProgress
 

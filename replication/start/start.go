@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -20,12 +21,12 @@ import (
 type Config struct {
 	replication.Config
 
-	CreateSlot    bool                  // slot.create: make a missing slot although this is not a proven first start
-	CreateTimeout time.Duration         // how long that may wait for running transactions; default 90 s, as in Debezium
-	Autocreate    Autocreate            // publication.autocreate.mode
-	Snapshot      SnapshotMode          // snapshot.mode
-	Selection     replication.Selection // what a snapshot has of the tables
-	Failover      bool                  // slot.failover: let standbys keep a copy of the slot; 17 and later
+	CreateSlot    bool                 // slot.create: make a missing slot although this is not a proven first start
+	CreateTimeout time.Duration        // how long that may wait for running transactions; default 90 s, as in Debezium
+	Autocreate    Autocreate           // publication.autocreate.mode
+	Snapshot      SnapshotMode         // snapshot.mode
+	Selection     dbstate.RowSelection // what a snapshot has of the tables
+	Failover      bool                 // slot.failover: let standbys keep a copy of the slot; 17 and later
 	// PublishUpdates lets a publication that is made carry updates too: to Debezium
 	// one that changes a row's key is an event, and the others deserve a warning.
 	PublishUpdates bool
@@ -34,7 +35,7 @@ type Config struct {
 	// Recover says that slot.recover is set, which the advice for a lost slot must turn off.
 	Recover bool
 	// Progress is progress.table, which may record the slot's continuity. The zero value is none.
-	Progress replication.Name
+	Progress dbstate.Name
 
 	// Routable tells why rows of an outbox table, as the publication shows it, cannot be
 	// relayed; nil asks nobody. It is called from several goroutines.
@@ -234,7 +235,7 @@ func (s *Session) Close() {
 		s.heartbeat.Stop()
 	}
 	s.link.Close()
-	replication.CloseSQL(s.sql) //nolint:errcheck // nothing depends on it
+	pgsession.Close(s.sql) //nolint:errcheck // nothing depends on it
 }
 
 // run does the steps. One that fails is not judged by its error: another relay may have

@@ -9,7 +9,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -17,7 +16,7 @@ import (
 // onEitherOutbox runs a test once for each table of a relay that has two.
 func onEitherOutbox(t *testing.T, test func(t *testing.T, db *pgtest.DB, cfg start.Config, table string)) {
 	t.Helper()
-	both, err := replication.ParseList("public.billing,public.outbox")
+	both, err := dbstate.ParseList("public.billing,public.outbox")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +46,7 @@ func TestSnapshotThatKeepsItsSlotWaitsForAWriterOfEitherTable(t *testing.T) {
 	onEitherOutbox(t, func(t *testing.T, db *pgtest.DB, cfg start.Config, table string) {
 		mustOpen(t, cfg)
 		awaitFree(t, db)
-		cfg.Snapshot, cfg.Progress = start.WhenNeeded, replication.Name{Schema: "public", Table: "outbox_relay"}
+		cfg.Snapshot, cfg.Progress = start.WhenNeeded, dbstate.Name{Schema: "public", Table: "outbox_relay"}
 		db.Exec(t, progress.CreateSQL(cfg.Progress))
 		db.Exec(t, `INSERT INTO outbox_relay (name, outbox, mode, done, state)
 			VALUES (current_database(), 'outbox', 'replication', 0, '{"snapshot_unfinished": true}')`)

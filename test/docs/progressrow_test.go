@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 var columnDefinition = regexp.MustCompile(`(?m)^    ([a-z_]+) `)
@@ -16,7 +16,7 @@ var columnDefinition = regexp.MustCompile(`(?m)^    ([a-z_]+) `)
 func TestProgressRowIsDescribed(t *testing.T) {
 	t.Parallel()
 	var names []string
-	for _, match := range columnDefinition.FindAllStringSubmatch(progress.CreateSQL(replication.Name{}), -1) {
+	for _, match := range columnDefinition.FindAllStringSubmatch(progress.CreateSQL(dbstate.Name{}), -1) {
 		names = append(names, match[1])
 	}
 	if len(names) == 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -89,7 +90,7 @@ func (s *Service) runQueries(ctx context.Context) {
 	failures := logging.NewRepeated(s.Log, "heartbeat.action.query failed", "heartbeat.action.query recovered")
 	var conn *pgx.Conn
 	disconnect := func() {
-		replication.CloseSQL(conn) //nolint:errcheck // the query's result is already known
+		pgsession.Close(conn) //nolint:errcheck // the query's result is already known
 		conn = nil
 	}
 	defer disconnect()

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 const (
@@ -26,7 +26,7 @@ var (
 
 // WrittenTables returns the tables that SQL writes directly; Schema is empty for an unqualified name. It cannot see
 // what functions, triggers or EXECUTE write.
-func WrittenTables(sql string) (tables []replication.Name) {
+func WrittenTables(sql string) (tables []dbstate.Name) {
 	sql = opaqueToken.ReplaceAllStringFunc(sql, func(token string) string {
 		if token[0] == '"' {
 			return token
@@ -35,7 +35,7 @@ func WrittenTables(sql string) (tables []replication.Name) {
 	})
 	for _, statement := range writeStatement.FindAllStringSubmatch(sql, -1) {
 		for _, name := range writtenTable.FindAllStringSubmatch(statement[1], -1) {
-			tables = append(tables, replication.Name{Schema: unquoteIdentifier(name[1]), Table: unquoteIdentifier(name[2])})
+			tables = append(tables, dbstate.Name{Schema: unquoteIdentifier(name[1]), Table: unquoteIdentifier(name[2])})
 		}
 	}
 	return tables

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // parent is the outbox of an inheritance child.
 type parent struct {
 	oid  uint32 // 0 if there is none
-	name replication.Name
+	name dbstate.Name
 }
 
 // asOutbox returns an inheritance child of an outbox under that outbox's OID and name, and any

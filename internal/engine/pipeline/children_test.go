@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/router"
@@ -27,11 +28,11 @@ func TestNewTableWaitsForTheWatcherIfItsLookupFails(t *testing.T) {
 			routes, err := router.New(router.DefaultOptions())
 			must(t, err)
 			catalog := pipeline.NewCatalog()
-			config := pipeline.Config{Options: pipeline.Options{Router: routes}, Tables: replication.Filter{IncludeTables: list(t, "public.outbox")}}
+			config := pipeline.Config{Options: pipeline.Options{Router: routes}, Tables: dbstate.Filter{IncludeTables: list(t, "public.outbox")}}
 			_, writer := queue.New(queue.Config{Limits: queue.Limits{Records: 16, Bytes: 1 << 20}, Start: 1})
 			var described uint32
 			handler := pipeline.New(config, catalog).NewHandler(pipeline.Feed{
-				Parent: func(uint32) (uint32, replication.Name, error) { return 0, replication.Name{}, context.DeadlineExceeded },
+				Parent: func(uint32) (uint32, dbstate.Name, error) { return 0, dbstate.Name{}, context.DeadlineExceeded },
 				Wait: func(<-chan struct{}, replication.Handler) error {
 					catalog.Update([]start.Table{sampled}, time.Now())
 					return nil

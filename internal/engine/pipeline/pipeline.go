@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/otlp"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -19,7 +20,7 @@ type Options struct {
 	Router         *router.Router
 	Routing        router.Options             // from which Router was built
 	MaxRequestSize int                        // as the producer enforces it
-	ExcludeColumns replication.List           // column.exclude.list
+	ExcludeColumns dbstate.List               // column.exclude.list
 	Unavailable    []byte                     // unavailable.value.placeholder
 	After          func(*router.Record) error // transforms.after; may be nil
 	Errors         Errors
@@ -87,7 +88,7 @@ type Observer interface {
 // Config configures a Pipeline.
 type Config struct {
 	Options
-	Tables   replication.Filter
+	Tables   dbstate.Filter
 	Messages replication.Prefixes
 	Tracer   *otlp.Tracer // may be nil
 	Observer Observer

@@ -35,7 +35,7 @@ func TestUnlistedRowIsIgnoredOnlyIfANewerCatalogRulesOutAnEvent(t *testing.T) {
 			t.Parallel()
 			options, err := pipeline.Options{Errors: pipeline.Errors{Unlisted: test.mode}}.WithRouting(router.DefaultOptions())
 			must(t, err)
-			config := pipeline.Config{Options: options, Tables: replication.Filter{IncludeTables: list(t, "public.outbox")}}
+			config := pipeline.Config{Options: options, Tables: dbstate.Filter{IncludeTables: list(t, "public.outbox")}}
 			_, writer := queue.New(queue.Config{Limits: queue.Limits{Records: 16, Bytes: 1 << 20}, Start: 1})
 			catalog, stopping, waits := pipeline.NewCatalog(), make(chan struct{}), 0
 			sampleAndThenStop := func(<-chan struct{}, replication.Handler) error {
@@ -66,9 +66,9 @@ func TestStreamOmitsThePrunersTableButNoOutboxOfItsName(t *testing.T) {
 	t.Parallel()
 	options, err := pipeline.Options{}.WithRouting(router.DefaultOptions())
 	must(t, err)
-	config := pipeline.Config{Options: options, Tables: replication.Filter{IncludeTables: list(t, ".*")}}
+	config := pipeline.Config{Options: options, Tables: dbstate.Filter{IncludeTables: list(t, ".*")}}
 	outbox := newFixture(t, pipeline.Origin{}, pipeline.Options{}).table
-	dbstate.OwnTablesOf(&config.Tables.ExcludeTables).PrunerState = dbstate.Name{Schema: outbox.Namespace, Table: outbox.Name}
+	config.Tables.Own.PrunerState = dbstate.Name{Schema: outbox.Namespace, Table: outbox.Name}
 	state := *outbox
 	state.Columns = []schema.Column{{Name: "name"}, {Name: "state"}, {Name: "updated_at"}}
 	for table, want := range map[*schema.Relation]bool{outbox: true, &state: false} {

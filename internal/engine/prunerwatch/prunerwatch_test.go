@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/prunerwatch"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -28,7 +28,7 @@ func TestExportsTheLastPassOverItsOwnOutboxes(t *testing.T) {
 		t.Fatal(err)
 	}
 	config.User = role
-	outboxes, err := replication.ParseList(`tenant_.*\.outbox`)
+	outboxes, err := dbstate.ParseList(`tenant_.*\.outbox`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestExportsTheLastPassOverItsOwnOutboxes(t *testing.T) {
 	watcher := prunerwatch.New(prunerwatch.Config{
 		Dial:     func(ctx context.Context) (*pgx.Conn, error) { return pgx.ConnectConfig(ctx, config) },
 		State:    install.DefaultState,
-		Outboxes: replication.Filter{IncludeTables: outboxes},
+		Outboxes: dbstate.Filter{IncludeTables: outboxes},
 		Interval: 20 * time.Millisecond,
 	}, registry)
 	done := make(chan struct{})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -38,7 +39,7 @@ func (r *rig) confirmed(t *testing.T, lsn string) {
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.replication.Tables = replication.Filter{None: true}
+	r.replication.Tables = dbstate.Filter{None: true}
 	r.replication.Messages = replication.Prefixes{Include: list(t, "outbox")}
 	run := r.start(t)
 	run.streaming(t)
@@ -87,7 +88,7 @@ func TestMessageThatCannotBeSent(t *testing.T) {
 		t.Run(fmt.Sprintf("transactional %t", transactional), func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
-			r.replication.Tables = replication.Filter{None: true}
+			r.replication.Tables = dbstate.Filter{None: true}
 			r.replication.Messages = replication.Prefixes{Include: list(t, "outbox")}
 			run := r.start(t)
 			run.streaming(t)
@@ -111,7 +112,7 @@ func TestMessageThatCannotBeSent(t *testing.T) {
 // Debezium's default is a snapshot at the first start. Without tables there is nothing in it.
 func TestMessagesAfterSnapshot(t *testing.T) {
 	t.Parallel()
-	for name, tables := range map[string]replication.Filter{"no table": {None: true}, "no table that matches": {IncludeTables: list(t, "public.nothing")}} {
+	for name, tables := range map[string]dbstate.Filter{"no table": {None: true}, "no table that matches": {IncludeTables: list(t, "public.nothing")}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -59,14 +60,14 @@ func newRig(t *testing.T, ddl ...string) *rig {
 	r.replication.Config = replication.Config{
 		Connect:         func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(r.db.DSN) },
 		ApplicationName: "relay under test", Slot: r.db.Name, Publication: "outbox",
-		Tables: replication.Filter{IncludeTables: list(t, "public.outbox")},
+		Tables: dbstate.Filter{IncludeTables: list(t, "public.outbox")},
 	}
 	return r
 }
 
-func list(t *testing.T, text string) replication.List {
+func list(t *testing.T, text string) dbstate.List {
 	t.Helper()
-	l, err := replication.ParseList(text)
+	l, err := dbstate.ParseList(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package relay_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // Several tables, each with columns of its own, and one that appears later and is
@@ -14,7 +14,7 @@ func TestSeveralTables(t *testing.T) {
 		`CREATE SCHEMA tenant_1`,
 		`CREATE TABLE tenant_1.outbox (extra int, payload text, aggregateid bigint NOT NULL, aggregatetype text NOT NULL, tenant text, id bigint PRIMARY KEY)`,
 		`CREATE TABLE other (id int)`, `CREATE SCHEMA tenant_2`)
-	r.replication.Tables = replication.Filter{IncludeTables: list(t, `(PUBLIC|tenant_\d)\.outbox`)}
+	r.replication.Tables = dbstate.Filter{IncludeTables: list(t, `(PUBLIC|tenant_\d)\.outbox`)}
 	r.router.AdditionalPlacement, r.router.AdditionalMissing = "tenant:header", "ignore"
 	run := r.start(t)
 	run.streaming(t)
@@ -39,7 +39,7 @@ func TestExcludedTable(t *testing.T) {
 	r := newRig(t, outboxTable, `CREATE TABLE other (LIKE outbox)`, `CREATE SCHEMA archive`, `CREATE TABLE archive.outbox (LIKE outbox)`,
 		`CREATE PUBLICATION outbox FOR ALL TABLES`)
 	r.replication.CreateSlot = true
-	r.replication.Tables = replication.Filter{ExcludeTables: list(t, `public\.other`), ExcludeSchemas: list(t, "archive")}
+	r.replication.Tables = dbstate.Filter{ExcludeTables: list(t, `public\.other`), ExcludeSchemas: list(t, "archive")}
 	run := r.start(t)
 	run.streaming(t)
 	r.insert(t, "other", 1)

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
@@ -31,7 +31,7 @@ func TestIncidentMessages(t *testing.T) {
 	complete := func(session *checkpoint.Session, recovers bool) error {
 		s := &stream{progress: session, settings: Settings{Recover: recovers}}
 		s.settings.Replication.Slot = "outbox_relay"
-		s.settings.Replication.Progress = replication.Name{Schema: "public", Table: "outbox_relay"}
+		s.settings.Replication.Progress = dbstate.Name{Schema: "public", Table: "outbox_relay"}
 		return s.completeAdvice(unreadable)
 	}
 	for name, err := range map[string]error{

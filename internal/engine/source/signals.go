@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Signal is a message between the relays of one slot or progress row.
@@ -88,6 +88,6 @@ func (s *Signals) use(ctx context.Context, timeout time.Duration, query func(con
 
 // Close releases the connection. The next call opens another.
 func (s *Signals) Close() {
-	replication.CloseSQL(s.conn) //nolint:errcheck // it holds no state
+	pgsession.Close(s.conn) //nolint:errcheck // it holds no state
 	s.conn = nil
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // SlotUsage is what a replication slot costs the server.
@@ -52,7 +52,7 @@ func (s *Settings) SlotUsage(ctx context.Context) (usage *SlotUsage, err error) 
 func UnusedSlotError(name string) error {
 	return &repair.Problem{
 		Err: fmt.Errorf("replication slot %q is not read in polling mode and retains WAL until it is dropped. %s", name, slotguard.DropWarning),
-		SQL: []string{"SELECT pg_drop_replication_slot(" + replication.Literal(name) + ")"},
+		SQL: []string{"SELECT pg_drop_replication_slot(" + pgsession.Literal(name) + ")"},
 	}
 }
 

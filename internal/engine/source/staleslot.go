@@ -3,7 +3,7 @@ package source
 import (
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // A slot belongs to one server. The relay connects only to the current primary, so it can neither see nor drop
@@ -15,7 +15,7 @@ const staleSlotLink = "docs/postgresql.md#a-slot-that-stays-behind"
 // Patroni's copy of a permanent slot looks like a forgotten slot, so the message must except it.
 // It reads the column synced through JSON, because that exists only from PostgreSQL 17 on.
 func dropOnStandbySQL(slot string) string {
-	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s WHERE slot_name = " + replication.Literal(slot) +
+	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s WHERE slot_name = " + pgsession.Literal(slot) +
 		" AND database = current_database() AND pg_is_in_recovery() AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true'"
 }
 

@@ -17,7 +17,7 @@ func (m *Manager) warnAboutTables(ctx context.Context) {
 		return
 	}
 	err := m.cfg.withConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		selection, err := dbstate.Select(ctx, conn, lists, &lists.ExcludeTables)
+		selection, err := dbstate.Select(ctx, conn, lists)
 		if err != nil {
 			return err
 		}

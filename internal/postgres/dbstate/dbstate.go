@@ -17,20 +17,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
-// Name is the name of a table, with its schema. It is released as replication.Name.
-type Name struct {
-	Schema string
-	Table  string
-}
-
-// String is schema.table, for messages.
-func (n Name) String() string { return n.Schema + "." + n.Table }
-
-// SQL is the name as an identifier.
-func (n Name) SQL() string { return quote(n.Schema, n.Table) }
-
-func quote(parts ...string) string { return pgx.Identifier(parts).Sanitize() }
-
 // Query runs sql through any driver, scans each row into dst, and calls do.
 type Query func(ctx context.Context, dst []any, do func() error, sql string, args ...any) error
 

@@ -94,20 +94,14 @@ func SchemaAdvice(entries []string) string {
 	return ", because a name in " + repair.Option("table.include.list") + " must include the schema; write " + strings.Join(entries, " or ")
 }
 
-// SchemaList is the value of schema.include.list.
-type SchemaList interface {
-	Empty() bool
-	Match(schema string) bool
-}
-
 // OmitsSchema reports whether the list hides the tables of a schema, even if table.include.list names them.
-func OmitsSchema(schemas SchemaList, schema string) bool {
+func OmitsSchema(schemas List, schema string) bool {
 	return !schemas.Empty() && !schemas.Match(schema)
 }
 
 // OtherListsAdvice completes the advice to name a table in table.include.list. It returns "" if that is enough.
-func OtherListsAdvice(lists TableLists, schemas SchemaList, name Name) (advice string) {
-	if OmitsSchema(schemas, name.Schema) {
+func OtherListsAdvice(lists *Filter, name Name) (advice string) {
+	if OmitsSchema(lists.IncludeSchemas, name.Schema) {
 		advice += ", and add " + SchemaPattern(name.Schema) + " to " + repair.Option("schema.include.list")
 	}
 	if lists.Excludes(name.Schema, name.Table) {

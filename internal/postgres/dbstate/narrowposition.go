@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // NarrowPosition is a position whose column or sequence ends below the maximum of bigint. Every INSERT fails at that end.
@@ -67,7 +68,7 @@ func (p *NarrowPosition) NearsEnd(position int64) bool {
 func (p *NarrowPosition) WidenSQL() string {
 	sql := "ALTER SEQUENCE " + p.sequence + " AS bigint NO MAXVALUE"
 	if p.Rewrites {
-		return "ALTER TABLE " + p.table.SQL() + " ALTER COLUMN " + quote(p.column) + " TYPE bigint; " + sql
+		return "ALTER TABLE " + p.table.SQL() + " ALTER COLUMN " + pgsession.Quote(p.column) + " TYPE bigint; " + sql
 	}
 	return sql
 }

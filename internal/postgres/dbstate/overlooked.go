@@ -8,12 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// TableLists are the options that select the outboxes.
-type TableLists interface {
-	Match(schema, table string) bool
-	Excludes(schema, table string) bool
-}
-
 // Selection divides the ranked tables by the table lists. Excluded tables and members of an outbox are not among the others.
 type Selection struct {
 	Selected []RankedTable
@@ -21,8 +15,8 @@ type Selection struct {
 }
 
 // Select ranks and divides the tables. It omits the OwnTables that the lists match.
-func Select(ctx context.Context, conn *pgx.Conn, lists TableLists, excluded ExcludeList) (s Selection, _ error) {
-	selects, err := Selector(ctx, On(conn), lists, excluded)
+func Select(ctx context.Context, conn *pgx.Conn, lists *Filter) (s Selection, _ error) {
+	selects, err := lists.Selector(ctx, On(conn))
 	if err != nil {
 		return s, err
 	}

@@ -31,34 +31,22 @@ func (o *OwnTables) Includes(name Name, columns []string) bool {
 		(name == o.PrunerState && slices.Equal(first, prunerStateColumns))
 }
 
-// ExcludeList is the field ExcludeTables of a replication.Filter, which also carries the OwnTables.
-type ExcludeList interface{ ownTables() *OwnTables }
-
-// OwnTablesField is embedded in replication.List. That type is public, so this one must export no field or method.
-type OwnTablesField struct{ own OwnTables }
-
-func (f *OwnTablesField) ownTables() *OwnTables { return &f.own }
-
-// OwnTablesOf returns the names that a list carries. They are empty until the caller sets them.
-func OwnTablesOf(excluded ExcludeList) *OwnTables { return excluded.ownTables() }
-
 const columnNamesSQL = `SELECT ARRAY(SELECT attname::text FROM pg_catalog.pg_attribute
 	WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) ` +
 	fromRelationsSQL + `WHERE n.nspname = $1::name AND c.relname = $2::name`
 
 // Selector returns a function that reports whether the lists select a table as an outbox. It queries
 // the catalog only if they match the name of one of the OwnTables.
-func Selector(ctx context.Context, query Query, lists TableLists, excluded ExcludeList) (func(Name) bool, error) {
-	own := excluded.ownTables()
+func (f *Filter) Selector(ctx context.Context, query Query) (func(Name) bool, error) {
 	var omitted []Name
-	for _, name := range []Name{own.Progress, own.PrunerState} {
-		if name == (Name{}) || !lists.Match(name.Schema, name.Table) {
+	for _, name := range []Name{f.Own.Progress, f.Own.PrunerState} {
+		if name == (Name{}) || !f.Match(name.Schema, name.Table) {
 			continue
 		}
 		isOwn := true // a concurrent setup may create a missing table before the caller lists it
 		var columns []string
 		err := query(ctx, []any{&columns}, func() error {
-			isOwn = own.Includes(name, columns)
+			isOwn = f.Own.Includes(name, columns)
 			return nil
 		}, columnNamesSQL, name.Schema, name.Table)
 		if err != nil {
@@ -68,5 +56,5 @@ func Selector(ctx context.Context, query Query, lists TableLists, excluded Exclu
 			omitted = append(omitted, name)
 		}
 	}
-	return func(name Name) bool { return lists.Match(name.Schema, name.Table) && !slices.Contains(omitted, name) }, nil
+	return func(name Name) bool { return f.Match(name.Schema, name.Table) && !slices.Contains(omitted, name) }, nil
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -32,9 +31,9 @@ func TestSelectorOmitsOwnTablesByNameAndColumns(t *testing.T) {
 		"only the pruner's name":        {outbox, dbstate.OwnTables{PrunerState: name}, true},
 	} {
 		exec(t, conn, `DROP TABLE IF EXISTS "Own"; `+tt.sql)
-		var everything replication.Filter
-		*dbstate.OwnTablesOf(&everything.ExcludeTables) = tt.own
-		selects, err := dbstate.Selector(t.Context(), dbstate.On(conn), &everything, &everything.ExcludeTables)
+		var everything dbstate.Filter
+		everything.Own = tt.own
+		selects, err := everything.Selector(t.Context(), dbstate.On(conn))
 		if err != nil {
 			t.Fatalf("%s: %v", title, err)
 		}
@@ -46,11 +45,11 @@ func TestSelectorOmitsOwnTablesByNameAndColumns(t *testing.T) {
 
 func TestSelectorReturnsAFailedQuery(t *testing.T) {
 	t.Parallel()
-	var everything replication.Filter
-	dbstate.OwnTablesOf(&everything.ExcludeTables).PrunerState = install.DefaultState
+	var everything dbstate.Filter
+	everything.Own.PrunerState = install.DefaultState
 	failure := errors.New("canceled")
 	failing := func(context.Context, []any, func() error, string, ...any) error { return failure }
-	if _, err := dbstate.Selector(t.Context(), failing, &everything, &everything.ExcludeTables); !errors.Is(err, failure) {
+	if _, err := everything.Selector(t.Context(), failing); !errors.Is(err, failure) {
 		t.Errorf("got %v, want %v", err, failure)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Position is the column that numbers a table's rows, with the sequence that it owns.
@@ -168,13 +169,13 @@ func (t *Table) Explain(d Defect, role string) error {
 		return repair.SQL(
 			fmt.Errorf("%s owns sequence %s, but its default uses %s, so reused positions would go unnoticed", column, p.Sequence, p.OtherSequence),
 			repair.WithLockTimeout("ALTER SEQUENCE "+p.Sequence+" OWNED BY NONE; "+
-				"ALTER SEQUENCE "+p.OtherSequence+" OWNED BY "+quote(t.Schema, t.Table, p.Column)))
+				"ALTER SEQUENCE "+p.OtherSequence+" OWNED BY "+pgsession.Quote(t.Schema, t.Table, p.Column)))
 	case Unreadable:
 		return repair.SQLOrSetup(repair.PreparesTable, fmt.Errorf("role %s lacks SELECT on sequence %s", role, p.Sequence),
 			repair.GrantSequence("SELECT", p.Sequence, role))
 	case Nullable:
 		return repair.SQL(fmt.Errorf("%s is nullable, and rows without a position would be missed", column),
-			repair.WithLockTimeout("ALTER TABLE "+t.SQL()+" ALTER COLUMN "+quote(p.Column)+" SET NOT NULL"))
+			repair.WithLockTimeout("ALTER TABLE "+t.SQL()+" ALTER COLUMN "+pgsession.Quote(p.Column)+" SET NOT NULL"))
 	default:
 		cause := fmt.Errorf("%s has no valid index on %s, so every poll would scan the table", t.Name, p.Column)
 		if t.Kind == Partitioned {

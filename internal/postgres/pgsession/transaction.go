@@ -96,7 +96,7 @@ func (t Tx) beginSQL(direct bool) string {
 		sql += liftStatementTimeoutSQL
 	}
 	if t.Snapshot != "" {
-		sql += "; SET TRANSACTION SNAPSHOT " + literal(t.Snapshot)
+		sql += "; SET TRANSACTION SNAPSHOT " + Literal(t.Snapshot)
 	}
 	return sql + "; " + t.pinSQL(direct)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -19,11 +20,11 @@ func stalledRunner(t *testing.T) (*pgtest.DB, *runner) {
 	t.Helper()
 	db, c, stream := streamedDB(t)
 	db.Exec(t, `CREATE PUBLICATION events FOR TABLE outbox`)
-	tables, err := replication.ParseList("public.outbox")
+	tables, err := dbstate.ParseList("public.outbox")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Recover, c.Tables = true, &replication.Filter{IncludeTables: tables}
+	c.Recover, c.Tables = true, &dbstate.Filter{IncludeTables: tables}
 	s, err := Open(t.Context(), c.Config, stream)
 	if err != nil {
 		t.Fatal(err)

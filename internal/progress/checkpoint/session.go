@@ -183,7 +183,7 @@ func (s *Session) adopt(previous *Session) {
 // Close closes the connection. It does nothing for a nil Session.
 func (s *Session) Close() {
 	if s != nil {
-		replication.CloseSQL(s.link.conn) //nolint:errcheck // nothing depends on it
+		pgsession.Close(s.link.conn) //nolint:errcheck // nothing depends on it
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A query locks a table's members and their indexes. A lock that is only requested blocks later readers too.
@@ -29,7 +28,7 @@ func Locked(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]pg
 	locked := map[uint32]pgsession.Blocker{}
 	var oid uint32
 	var by pgsession.Blocker
-	err := replication.EachRow(ctx, conn, []any{&oid, &by.PID}, func() error {
+	err := pgsession.EachRow(ctx, conn, []any{&oid, &by.PID}, func() error {
 		locked[oid] = by
 		return nil
 	}, lockedSQL, pgsession.Mode(conn, lockedSQL), tables)

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Reset describes a cursor that no longer fits the numbering of its table.
@@ -137,7 +137,7 @@ func (t *Table) replaced(ctx context.Context, conn *pgx.Conn, c *Cursor, verifie
 // newerSQL is true for a row whose transaction is known to have committed after the horizon.
 func (h Horizon) newerSQL() string {
 	return fmt.Sprintf("(%s BETWEEN 0 AND %s OR xmin = ANY (%s::xid[]))",
-		dbstate.AgeSQL("xmin"), dbstate.AgeSQL(fmt.Sprintf("'%d'::xid", uint32(h.Next))), replication.Literal(cmp.Or(h.Open, "{}")))
+		dbstate.AgeSQL("xmin"), dbstate.AgeSQL(fmt.Sprintf("'%d'::xid", uint32(h.Next))), pgsession.Literal(cmp.Or(h.Open, "{}")))
 }
 
 // OlderSQL is true for a row that was certainly committed before the horizon. It is false for

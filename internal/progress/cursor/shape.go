@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -20,14 +19,14 @@ type Shape struct {
 // Shapes gives polled rows the generated columns that a publication's stream would have.
 type Shapes struct {
 	conn        *pgx.Conn
-	types       *replication.Types
+	types       *dbstate.Types
 	unread      string // the publication's name, until a table needs it
 	publication *dbstate.Publication
 }
 
 // NewShapes returns Shapes that cache what they read. If publication is "", they omit all generated columns.
 func NewShapes(conn *pgx.Conn, publication string) *Shapes {
-	return &Shapes{conn: conn, types: replication.NewTypes(conn), unread: publication}
+	return &Shapes{conn: conn, types: dbstate.NewTypes(dbstate.On(conn)), unread: publication}
 }
 
 // Of returns the shape of a table. listed is the same table, as dbstate.Relations has returned it.

@@ -10,7 +10,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Writer is an open transaction that may hold positions. nextval locks the sequence, and an
@@ -44,7 +43,7 @@ func ListWriters(ctx context.Context, conn *pgx.Conn, tables []uint32) (all []Wr
 	ctx, cancel := pinnedsql.Bound(ctx)
 	defer cancel()
 	var w Writer
-	err = replication.EachRow(ctx, conn, []any{&w.ids, &w.Prepared}, func() error {
+	err = pgsession.EachRow(ctx, conn, []any{&w.ids, &w.Prepared}, func() error {
 		all = append(all, w)
 		w.ids = nil
 		return nil

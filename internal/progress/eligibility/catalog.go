@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -42,7 +43,7 @@ func (t *Table) Hazards() (hazards []error) {
 	if key := t.Cascade; key.Name != "" {
 		hazards = append(hazards, repair.SQL(
 			fmt.Errorf("foreign key %s has ON DELETE CASCADE, so deleting a referenced row deletes events that may not have been polled", key.Name),
-			repair.WithLockTimeout("ALTER TABLE "+key.Table.SQL()+" DROP CONSTRAINT "+replication.Quote(key.Name))))
+			repair.WithLockTimeout("ALTER TABLE "+key.Table.SQL()+" DROP CONSTRAINT "+pgsession.Quote(key.Name))))
 	}
 	return hazards
 }

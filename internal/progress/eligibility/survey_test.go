@@ -5,10 +5,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -41,11 +41,11 @@ func twoOutboxes(t *testing.T) *pgx.Conn {
 
 func survey(t *testing.T, conn *pgx.Conn, tables string) *eligibility.Result {
 	t.Helper()
-	list, err := replication.ParseList(tables)
+	list, err := dbstate.ParseList(tables)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := &progress.Config{Name: "relay", Tables: &replication.Filter{IncludeTables: list}, Progress: progress.DefaultProgress, Position: progress.DefaultPosition}
+	cfg := &progress.Config{Name: "relay", Tables: &dbstate.Filter{IncludeTables: list}, Progress: progress.DefaultProgress, Position: progress.DefaultPosition}
 	found, err := eligibility.Outboxes(t.Context(), conn, cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Column is a column of a pruned table.
@@ -22,7 +22,7 @@ type Column struct {
 
 // Column looks up a column by name. It returns nil if there is none.
 func (t *Table) Column(ctx context.Context, conn *pgx.Conn, name string) (*Column, error) {
-	return t.findColumn(ctx, conn, "a.attname = "+replication.Literal(name))
+	return t.findColumn(ctx, conn, "a.attname = "+pgsession.Literal(name))
 }
 
 // KeyColumn returns the first column of the primary key, or else of the narrowest unique index.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // The following queries return statements that give the new partition $2 what the existing partition $1 has of its own.
@@ -60,7 +60,7 @@ const (
 )
 
 // Imitate gives a partition that was created in this transaction the properties of an existing one.
-func Imitate(ctx context.Context, conn *pgx.Conn, existing uint32, created replication.Name) error {
+func Imitate(ctx context.Context, conn *pgx.Conn, existing uint32, created dbstate.Name) error {
 	// With this path, all names are printed with their schema.
 	var oid uint32
 	err := conn.QueryRow(ctx, `SELECT $1::text::regclass::oid FROM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true)`, created.SQL()).Scan(&oid)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -17,11 +18,11 @@ type Layout struct {
 	// Leaves are the relations that hold its rows, by OID: its members (package outboxtable), except those that are partitioned.
 	Leaves map[uint32]proof.Leaf
 
-	name      replication.Name // zero if the table no longer exists
+	name      dbstate.Name // zero if the table no longer exists
 	schema    uint32
 	partition bool
 	version   string // of its rows in pg_class and pg_namespace
-	leafNames map[uint32]replication.Name
+	leafNames map[uint32]dbstate.Name
 	children  []child // by inheritance
 	unlogged  error
 }
@@ -61,13 +62,13 @@ var layoutSQL = `WITH RECURSIVE down(root, rel, print, ground, born) AS (
 func ReadLayouts(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint32]*Layout, error) {
 	layouts := make(map[uint32]*Layout, len(tables))
 	for _, oid := range tables {
-		layouts[oid] = &Layout{Leaves: map[uint32]proof.Leaf{}, leafNames: map[uint32]replication.Name{}}
+		layouts[oid] = &Layout{Leaves: map[uint32]proof.Leaf{}, leafNames: map[uint32]dbstate.Name{}}
 	}
 	var root, oid uint32
 	var row Layout
 	var kind string
 	var leaf proof.Leaf
-	err := replication.EachRow(ctx, conn, []any{
+	err := pgsession.EachRow(ctx, conn, []any{
 		&root, &oid, &row.name.Schema, &row.name.Table, &row.schema, &row.partition, &row.version,
 		&kind, &leaf.Print, &leaf.Ground, &leaf.Node, &leaf.Creator,
 	}, func() error {
@@ -102,7 +103,7 @@ func (l *Layout) Check(t *Table) error {
 }
 
 // checkLogged refuses a relation whose rows are in no WAL. kind is relkind and relpersistence.
-func checkLogged(name replication.Name, kind string) error {
+func checkLogged(name dbstate.Name, kind string) error {
 	switch kind {
 	case "rp":
 		return nil

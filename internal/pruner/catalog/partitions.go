@@ -9,12 +9,14 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Partition is a direct partition of a table that is range-partitioned by time.
 type Partition struct {
-	replication.Name
+	dbstate.Name
 	Leaves []uint32
 	From   time.Time // zero if unbounded
 	To     time.Time // exclusive
@@ -51,7 +53,7 @@ func (t *Table) Partitions(ctx context.Context, conn *pgx.Conn, zone *time.Locat
 	var all []Partition
 	var from, to pgtype.Timestamptz
 	part := Partition{Naive: key.Type != pgtype.TimestamptzOID}
-	err = replication.EachRow(ctx, conn, []any{&part.Schema, &part.Table, &part.Leaves, &from, &to, &part.Owned, &part.DetachPending}, func() error {
+	err = pgsession.EachRow(ctx, conn, []any{&part.Schema, &part.Table, &part.Leaves, &from, &to, &part.Owned, &part.DetachPending}, func() error {
 		part.From, part.To = key.Instant(from, zone), key.Instant(to, zone)
 		if !part.To.IsZero() {
 			all = append(all, part)

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
@@ -16,7 +17,7 @@ import (
 
 // Progress locates the progress table of relays that poll or use -slot.recover.
 type Progress struct {
-	Table  replication.Name
+	Table  dbstate.Name
 	Column string // of the outbox, with the position
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -61,7 +62,7 @@ type Publication struct {
 	row           *catalogRow // nil if it does not exist
 	tables        map[uint32]*catalogRow
 	schemas       map[uint32]*catalogRow
-	filters       map[replication.Name]string // of every table that it sends; "" for none
+	filters       map[dbstate.Name]string // of every table that it sends; "" for none
 }
 
 // The first column of publicationSQL.
@@ -90,7 +91,7 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, server Server, name st
 		serverVersion: server.Version,
 		tables:        map[uint32]*catalogRow{},
 		schemas:       map[uint32]*catalogRow{},
-		filters:       map[replication.Name]string{},
+		filters:       map[dbstate.Name]string{},
 	}
 	sql := publicationSQL
 	if server.Version >= schemaVersion {
@@ -99,8 +100,8 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, server Server, name st
 	var kind, filter string
 	var subject uint32
 	var row catalogRow
-	var sent replication.Name
-	err := replication.EachRow(ctx, conn, []any{&kind, &subject, &row.oid, &row.xmin, &row.columns, &sent.Schema, &sent.Table, &filter}, func() error {
+	var sent dbstate.Name
+	err := pgsession.EachRow(ctx, conn, []any{&kind, &subject, &row.oid, &row.xmin, &row.columns, &sent.Schema, &sent.Table, &filter}, func() error {
 		switch kind {
 		case publicationRow:
 			p.row = new(row)

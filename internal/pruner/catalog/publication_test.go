@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // No server has these features yet, so the catalog rows are written by hand.
@@ -22,7 +22,7 @@ func TestUnknownPublicationFeatures(t *testing.T) {
 		return r
 	}
 	const inserts = `"pubinsert": true`
-	table := &Table{Relation: Relation{Name: replication.Name{Schema: "public", Table: "outbox"}, OID: 1}}
+	table := &Table{Relation: Relation{Name: dbstate.Name{Schema: "public", Table: "outbox"}, OID: 1}}
 	for _, tt := range []struct {
 		version                           int
 		publication, listed, schema, want string
@@ -41,7 +41,7 @@ func TestUnknownPublicationFeatures(t *testing.T) {
 			row:           row(tt.publication),
 			tables:        map[uint32]*catalogRow{1: row(tt.listed)},
 			schemas:       map[uint32]*catalogRow{2: row(tt.schema)},
-			filters:       map[replication.Name]string{table.Name: ""},
+			filters:       map[dbstate.Name]string{table.Name: ""},
 		}
 		coverage, err := p.Covers(table, &Layout{name: table.Name, schema: 2})
 		if got := coverage.Unverifiable; err != nil || (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -36,7 +37,7 @@ func Slots(ctx context.Context, conn *pgx.Conn, names []string) (map[string]*Slo
 	slots := map[string]*Slot{}
 	var name string
 	var row []byte
-	err := replication.EachRow(ctx, conn, []any{&name, &row}, func() error {
+	err := pgsession.EachRow(ctx, conn, []any{&name, &row}, func() error {
 		slots[name] = &Slot{}
 		return json.Unmarshal(row, slots[name])
 	}, `SELECT slot_name::text, to_jsonb(s)::text FROM pg_catalog.pg_replication_slots s WHERE slot_name = ANY ($1)`, names)
@@ -54,7 +55,7 @@ func Slots(ctx context.Context, conn *pgx.Conn, names []string) (map[string]*Slo
 		s.end = wal.Inserted
 	}
 	var seen Slot
-	err = replication.EachRow(ctx, conn, []any{&name, &seen.stamp, &seen.sender, &seen.query}, func() error {
+	err = pgsession.EachRow(ctx, conn, []any{&name, &seen.stamp, &seen.sender, &seen.query}, func() error {
 		if s := slots[name]; s != nil {
 			s.stamp, s.sender, s.query = seen.stamp, seen.sender, seen.query
 		}
@@ -136,7 +137,7 @@ func (s *Slot) mayRead(publication string) bool {
 	}
 	for name := range strings.SplitSeq(asked[1], ",") {
 		// As PostgreSQL reads it: in quotes, or not and then in small letters.
-		if name = strings.TrimSpace(name); name == replication.Quote(publication) || strings.ToLower(name) == publication {
+		if name = strings.TrimSpace(name); name == pgsession.Quote(publication) || strings.ToLower(name) == publication {
 			return true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 // Relation is a table, or something that could be mistaken for one.
 type Relation struct {
-	replication.Name
+	dbstate.Name
 	OID uint32
 }
 

@@ -7,15 +7,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 // Unlisted describes the database's pgoutput slots that are not in -slot.name.
 type Unlisted struct {
 	slots        map[string]*Slot
-	publications map[replication.Name][]string // that publish inserts, by table
-	rows         ProgressRows                  // of the slots that belong to relays
+	publications map[dbstate.Name][]string // that publish inserts, by table
+	rows         ProgressRows              // of the slots that belong to relays
 }
 
 // ReadUnlisted finds the slots that are not in listed.
@@ -30,13 +31,13 @@ func ReadUnlisted(ctx context.Context, conn *pgx.Conn, progress Progress, listed
 	if err != nil {
 		return nil, fmt.Errorf("list the other replication slots: %w", err)
 	}
-	u := &Unlisted{publications: map[replication.Name][]string{}}
+	u := &Unlisted{publications: map[dbstate.Name][]string{}}
 	if len(names) == 0 {
 		return u, nil
 	}
 	var publication string
-	var table replication.Name
-	err = replication.EachRow(ctx, conn, []any{&publication, &table.Schema, &table.Table}, func() error {
+	var table dbstate.Name
+	err = pgsession.EachRow(ctx, conn, []any{&publication, &table.Schema, &table.Table}, func() error {
 		u.publications[table] = append(u.publications[table], publication)
 		return nil
 	}, `SELECT v.pubname::text, v.schemaname::text, v.tablename::text FROM pg_catalog.pg_publication_tables v

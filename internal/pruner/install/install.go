@@ -4,11 +4,12 @@ package install
 
 import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // DefaultState is the default of -state.table.
-var DefaultState = replication.Name{Schema: "public", Table: "outbox_pruner"}
+var DefaultState = dbstate.Name{Schema: "public", Table: "outbox_pruner"}
 
 // The privileges that the pruner's role needs, besides USAGE on each object's schema.
 const (
@@ -19,13 +20,13 @@ const (
 )
 
 // CreateStateSQL returns the idempotent statement that creates the state table.
-func CreateStateSQL(state replication.Name) string {
+func CreateStateSQL(state dbstate.Name) string {
 	return "CREATE TABLE IF NOT EXISTS " + state.SQL() +
 		" (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())"
 }
 
 // GrantSQL returns the two statements that give a role privileges on a table, without a final semicolon.
-func GrantSQL(privileges string, table replication.Name, role string) string {
+func GrantSQL(privileges string, table dbstate.Name, role string) string {
 	return repair.GrantSchema(table.Schema, role) + ";\n" + repair.GrantTable(privileges, table.SQL(), role)
 }
 
@@ -44,13 +45,13 @@ func OptionalGrants(role string) []OptionalGrant {
 	const reset = "pg_catalog.pg_stat_reset_replication_slot(text)"
 	return []OptionalGrant{{
 		Name:    "pg_read_all_stats",
-		SQL:     "GRANT pg_read_all_stats TO " + replication.Quote(role),
-		HeldSQL: "pg_catalog.pg_has_role(" + replication.Literal(role) + ", 'pg_read_all_stats', 'USAGE')",
+		SQL:     "GRANT pg_read_all_stats TO " + pgsession.Quote(role),
+		HeldSQL: "pg_catalog.pg_has_role(" + pgsession.Literal(role) + ", 'pg_read_all_stats', 'USAGE')",
 		Purpose: "shows which publication each slot streams, and long-running transactions, but also the queries of all other roles",
 	}, {
 		Name:    "EXECUTE on pg_stat_reset_replication_slot",
-		SQL:     "GRANT EXECUTE ON FUNCTION " + reset + " TO " + replication.Quote(role),
-		HeldSQL: "pg_catalog.has_function_privilege(" + replication.Literal(role) + ", '" + reset + "', 'EXECUTE')",
+		SQL:     "GRANT EXECUTE ON FUNCTION " + reset + " TO " + pgsession.Quote(role),
+		HeldSQL: "pg_catalog.has_function_privilege(" + pgsession.Literal(role) + ", '" + reset + "', 'EXECUTE')",
 		Purpose: "identifies a slot across restarts on PostgreSQL 15 and later, so that fewer rows are kept",
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -70,12 +71,12 @@ func (s *pass) timestampColumn(ctx context.Context) (*catalog.Column, error) {
 
 // timeLiteral is valid for all three time types: timestamp ignores the offset, and date also the time of day.
 func timeLiteral(t time.Time) string {
-	return replication.Literal(t.Format("2006-01-02 15:04:05.999999-07:00"))
+	return pgsession.Literal(t.Format("2006-01-02 15:04:05.999999-07:00"))
 }
 
 // known is true for rows that have a creation time.
 func (r *rowTime) known() string {
-	column := replication.Quote(r.Name)
+	column := pgsession.Quote(r.Name)
 	if r.Type == pgtype.UUIDOID {
 		return fmt.Sprintf("%[1]s IS NOT NULL AND pg_catalog.get_byte(pg_catalog.uuid_send(%[1]s), 6) >> 4 = 7", column)
 	}
@@ -88,7 +89,7 @@ func (r *rowTime) compare(operator string, t time.Time) string {
 		// A UUIDv7 begins with 48 bits of Unix milliseconds (RFC 9562), so it sorts by time.
 		literal = fmt.Sprintf("'%012x%020x'", max(0, t.UnixMilli()), 0)
 	}
-	return fmt.Sprintf("(%s %s %s AND %s)", replication.Quote(r.Name), operator, literal, r.known())
+	return fmt.Sprintf("(%s %s %s AND %s)", pgsession.Quote(r.Name), operator, literal, r.known())
 }
 
 // before is true for rows that were certainly created before t.
@@ -104,7 +105,7 @@ func (r *rowTime) since(t time.Time) string {
 
 // oldestRow returns the creation time of the oldest row that meets condition, or the zero time.
 func (s *pass) oldestRow(ctx context.Context, condition string) (time.Time, error) {
-	column := "t." + replication.Quote(s.rowTime.Name)
+	column := "t." + pgsession.Quote(s.rowTime.Name)
 	value := column + "::timestamptz"
 	kind := s.rowTime.Column
 	if kind.Type == pgtype.UUIDOID {

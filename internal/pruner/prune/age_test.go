@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -70,7 +71,7 @@ func TestInboxNeedsNoSlotOrState(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	config := r.config(func(c *prune.Config) {
 		c.Tables, c.Slots, c.BatchSize, c.Zone = nil, nil, 10, time.FixedZone("Tokyo", 9*3600)
-		c.Inbox = prune.Inbox{Tables: []replication.Name{{Schema: "public", Table: "inbox"}}, Column: "at", Retention: 90 * time.Minute}
+		c.Inbox = prune.Inbox{Tables: []dbstate.Name{{Schema: "public", Table: "inbox"}}, Column: "at", Retention: 90 * time.Minute}
 		c.Metrics = prune.NewMetrics(registry)
 	})
 	pruner := prune.New(config)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // createPartitions creates the partitions that -partitions.ahead calls for. A failure does not stop the
@@ -47,7 +47,7 @@ func template(existing []catalog.Partition) (newest catalog.Partition, ok bool) 
 }
 
 // futurePartitions returns what is missing of the current partition and the ahead partitions after it.
-func futurePartitions(table replication.Name, existing []catalog.Partition, ahead int, now time.Time) (missing []catalog.Partition) {
+func futurePartitions(table dbstate.Name, existing []catalog.Partition, ahead int, now time.Time) (missing []catalog.Partition) {
 	newest, ok := template(existing)
 	if ahead == 0 || !ok {
 		return nil
@@ -67,7 +67,7 @@ func futurePartitions(table replication.Name, existing []catalog.Partition, ahea
 		if from.After(now) {
 			ahead--
 		}
-		name := replication.Name{Schema: newest.Schema, Table: prefix + from.Format(layout)}
+		name := dbstate.Name{Schema: newest.Schema, Table: prefix + from.Format(layout)}
 		if from.Add(-time.Hour).Hour() == from.Hour() { // the hour repeats when daylight saving time ends
 			name.Table += "b"
 		}
@@ -112,7 +112,7 @@ var nameLayouts = []string{
 }
 
 // namePattern follows the newest partition's name if that ends with its start date.
-func namePattern(table replication.Name, newest catalog.Partition, width partitionWidth) (prefix, layout string) {
+func namePattern(table dbstate.Name, newest catalog.Partition, width partitionWidth) (prefix, layout string) {
 	for _, layout := range nameLayouts {
 		suffix := newest.From.Format(layout)
 		if prefix, ok := strings.CutSuffix(newest.Table, suffix); ok && suffix != newest.To.Format(layout) {

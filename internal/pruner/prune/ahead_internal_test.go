@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func TestFuturePartitions(t *testing.T) {
@@ -41,10 +41,10 @@ func TestFuturePartitions(t *testing.T) {
 				}
 				return v
 			}
-			newest := catalog.Partition{Name: replication.Name{Schema: "s", Table: tt.newest}, From: at(tt.from), To: at(tt.to)}
+			newest := catalog.Partition{Name: dbstate.Name{Schema: "s", Table: tt.newest}, From: at(tt.from), To: at(tt.to)}
 			var got []string
 			last := newest.To
-			for _, p := range futurePartitions(replication.Name{Schema: "s", Table: "outbox"}, []catalog.Partition{newest}, tt.ahead, at(tt.now)) {
+			for _, p := range futurePartitions(dbstate.Name{Schema: "s", Table: "outbox"}, []catalog.Partition{newest}, tt.ahead, at(tt.now)) {
 				got = append(got, p.Name.Table)
 				if p.From.Before(last) || !p.To.After(p.From) {
 					t.Errorf("%s overlaps: from %s to %s", p.Name, p.From, p.To)

@@ -6,13 +6,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // RelayedTables is the relay's table.include.list.
 type RelayedTables struct {
-	Names    []replication.Name
+	Names    []dbstate.Name
 	Patterns []Pattern
 }
 
@@ -33,7 +33,7 @@ func (r *round) selectTargets(ctx context.Context, conn *pgx.Conn) ([]target, er
 	if slices.ContainsFunc(own, func(t target) bool { return !t.inbox && t.table == nil && !slices.Contains(wider.Tables, t.name) }) {
 		return wider.findTargets(ctx, conn, relations, r.warnNotOutbox)
 	}
-	relayed, err := wider.findTargets(ctx, conn, relations, func(replication.Name) {})
+	relayed, err := wider.findTargets(ctx, conn, relations, func(dbstate.Name) {})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
@@ -32,7 +33,7 @@ func Check(ctx context.Context, cfg Config) report.Report {
 		found.fail(checkConnection, err)
 		return found.Report
 	}
-	defer replication.CloseSQL(conn) //nolint:errcheck // nothing depends on it
+	defer pgsession.Close(conn) //nolint:errcheck // nothing depends on it
 	found.add(checkConnection, report.OK, fmt.Sprintf("connected to database %q as %q", conn.Config().Database, conn.Config().User))
 	r, err := New(cfg).beginRound(ctx, conn)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Slot is a slot whose reader must have confirmed a row.
@@ -21,7 +21,7 @@ type Slot struct {
 
 // Inbox configures the cleanup of consumers' inbox tables, whose rows are deleted by age alone.
 type Inbox struct {
-	Tables    []replication.Name
+	Tables    []dbstate.Name
 	Column    string
 	Retention time.Duration
 }
@@ -35,13 +35,13 @@ const (
 // Config configures a Pruner.
 type Config struct {
 	Connect  func(ctx context.Context) (*pgx.Conn, error)
-	Tables   []replication.Name // outbox tables, by name
+	Tables   []dbstate.Name // outbox tables, by name
 	Matching Matching
 	Fallback *RelayedTables  // nil unless Tables was assumed for a user who listed none
 	Relay    *RelaySelection // nil unless a shared file shows it
 	Inbox    Inbox
 	Slots    []Slot
-	State    replication.Name // table with the ledgers
+	State    dbstate.Name // table with the ledgers
 	Progress catalog.Progress
 
 	Retention    time.Duration

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -15,7 +16,7 @@ import (
 const positionedDDL = `CREATE TABLE outbox (id bigint, payload text, position bigserial)`
 
 // progressDDL is the progress table with all of its columns.
-var progressDDL = oldProgressDDL + "; " + progress.MigrationSQL(replication.Name{Schema: "public", Table: "outbox_relay"})
+var progressDDL = oldProgressDDL + "; " + progress.MigrationSQL(dbstate.Name{Schema: "public", Table: "outbox_relay"})
 
 // polledRig has the progress row of a relay that has polled the table from its first position.
 func polledRig(t *testing.T) *rig {

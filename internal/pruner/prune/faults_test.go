@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
@@ -23,7 +24,7 @@ const inboxDDL = tableDDL + `; CREATE TABLE inbox (processed_at timestamptz DEFA
 // onlyInbox needs no relay, and takes the same lock as a pass over an outbox.
 func onlyInbox(c *prune.Config) {
 	c.Tables, c.Slots = nil, nil
-	c.Inbox = prune.Inbox{Tables: []replication.Name{{Schema: "public", Table: "inbox"}}, Column: "processed_at"}
+	c.Inbox = prune.Inbox{Tables: []dbstate.Name{{Schema: "public", Table: "inbox"}}, Column: "processed_at"}
 }
 
 // stallAfter stalls a proxy once it is armed, and statements with the texts have been answered in their order.

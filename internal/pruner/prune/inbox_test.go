@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -18,7 +18,7 @@ func TestPruningSequenceNumbersAsAnInboxIsWarnedAbout(t *testing.T) {
 	inbox := func(table string) func(*prune.Config) {
 		return func(c *prune.Config) {
 			c.Tables = nil
-			c.Inbox = prune.Inbox{Tables: []replication.Name{{Schema: "public", Table: table}}, Column: "processed_at", Retention: time.Hour}
+			c.Inbox = prune.Inbox{Tables: []dbstate.Name{{Schema: "public", Table: table}}, Column: "processed_at", Retention: time.Hour}
 		}
 	}
 	for _, table := range []string{"inbox_position", "applied", "counters", "inbox", "detailed_inbox"} {

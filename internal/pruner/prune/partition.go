@@ -73,12 +73,12 @@ func (s *pass) checkOwnership(parts []catalog.Partition) error {
 	}
 	return replication.Configuration.Problem("partition", "cannot manage the partitions of %s without the privileges of its owner %s; "+
 		"let an ordinary role own the partitions and the table, and grant that role to %s",
-		s.table.Name, replication.Quote(s.table.Owner), replication.Quote(s.conn.Config().User))
+		s.table.Name, pgsession.Quote(s.table.Owner), pgsession.Quote(s.conn.Config().User))
 }
 
 // setOwnerRole is a statement that switches the transaction to the table's owner.
 func (s *pass) setOwnerRole() string {
-	return "SET LOCAL ROLE " + replication.Quote(s.table.Owner) + "; "
+	return "SET LOCAL ROLE " + pgsession.Quote(s.table.Owner) + "; "
 }
 
 // westernmostOffset is how long after UTC a local time has passed in every time zone.
@@ -183,13 +183,13 @@ func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 	case hasCode(err, sqlstate.InsufficientPrivilege) && !isRowSecurity(err) && !part.Owned && len(s.readers) > 0:
 		progress := s.cfg.Progress.Table
 		return replication.ClassOf(err).Problem("partition", "%w", repair.SQL(
-			fmt.Errorf("%w; the pruner reads the partition as role %s, which must be able to read %s too", err, replication.Quote(s.table.Owner), progress),
+			fmt.Errorf("%w; the pruner reads the partition as role %s, which must be able to read %s too", err, pgsession.Quote(s.table.Owner), progress),
 			repair.GrantSchema(progress.Schema, s.table.Owner), repair.GrantTable(install.ProgressPrivileges, progress.SQL(), s.table.Owner)))
 	case hasCode(err, foreignKeyViolation):
 		return replication.Human.Problem("partition", "%w", explainReference(err, "the partition"))
 	case hasCode(err, dependentObjects) && !s.table.OwnerMember:
 		return replication.Human.Problem("partition", "%w: %s; drop these objects, or, for a foreign key, grant the table's owner %s to %s so that it can detach the partition first",
-			err, server.Detail, replication.Quote(s.table.Owner), replication.Quote(s.conn.Config().User))
+			err, server.Detail, pgsession.Quote(s.table.Owner), pgsession.Quote(s.conn.Config().User))
 	case hasCode(err, dependentObjects):
 		return replication.Human.Problem("partition", "%w: %s; drop these objects, or use %s",
 			err, server.Detail, repair.Setting("partitions", "detach"))

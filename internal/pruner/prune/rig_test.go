@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -167,10 +168,10 @@ func (r *rig) relay(slot string, changes int) []int64 {
 func (r *rig) config(change ...func(*prune.Config)) prune.Config {
 	c := prune.Config{
 		Connect:    r.dial("postgres"),
-		Tables:     []replication.Name{{Schema: "public", Table: "outbox"}},
+		Tables:     []dbstate.Name{{Schema: "public", Table: "outbox"}},
 		Slots:      []prune.Slot{{Name: r.slot, Publication: "pub"}},
-		Progress:   catalog.Progress{Table: replication.Name{Schema: "public", Table: "outbox_relay"}, Column: "position"},
-		State:      replication.Name{Schema: "public", Table: "outbox_pruner"},
+		Progress:   catalog.Progress{Table: dbstate.Name{Schema: "public", Table: "outbox_relay"}, Column: "position"},
+		State:      dbstate.Name{Schema: "public", Table: "outbox_pruner"},
 		BatchPages: 64, ConfirmTimeout: 30 * time.Second, Interval: time.Second, Once: true,
 		Metrics: prune.NewMetrics(prometheus.NewRegistry()), Log: zerolog.New(r.log), Out: os.Stderr,
 	}

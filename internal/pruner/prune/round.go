@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -22,7 +23,7 @@ type round struct {
 	server catalog.Server
 	passes []*pass
 
-	unpruned []replication.Name // relayed tables that an assumed table list leaves out
+	unpruned []dbstate.Name // relayed tables that an assumed table list leaves out
 }
 
 // roundResult summarizes the passes of a round.

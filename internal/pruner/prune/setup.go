@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const roleSQL = `BEGIN
@@ -52,7 +52,7 @@ END`
 // SetupSQL returns an idempotent script that creates the pruner's role, its privileges and its state table.
 func (c *Config) SetupSQL(role string) string {
 	sql := "-- Run as a superuser, or as the administrator of a managed service. It is safe to run again.\n" +
-		block("role", fmt.Sprintf(roleSQL, replication.Literal(role), replication.Quote(role)))
+		block("role", fmt.Sprintf(roleSQL, pgsession.Literal(role), pgsession.Quote(role)))
 	if named := c.namedTargets(); len(named) > 0 {
 		sql += "\n-- The tables to prune.\n"
 		for _, t := range named {
@@ -61,7 +61,7 @@ func (c *Config) SetupSQL(role string) string {
 	}
 	if len(c.Matching.Patterns) > 0 {
 		sql += "\n-- The tables that match a pattern today. Run this again after you add one.\n" +
-			block("tables", fmt.Sprintf(matchingGrantsSQL, replication.Literal(c.Matching.Payload), c.Matching.conditionSQL(), replication.Literal(role)))
+			block("tables", fmt.Sprintf(matchingGrantsSQL, pgsession.Literal(c.Matching.Payload), c.Matching.conditionSQL(), pgsession.Literal(role)))
 	}
 	if !c.HasOutbox() { // an inbox needs no proof of delivery
 		return sql
@@ -69,8 +69,8 @@ func (c *Config) SetupSQL(role string) string {
 	sql += "\n-- The pruner's state.\n" + repair.SubscriberComment + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
 	store := progress.Store{Table: c.Progress.Table, Position: c.Progress.Column}
 	sql += "\n-- The relay's progress, if -mode polling or -slot.recover is set up.\n"
-	sql += block("grant", fmt.Sprintf(progressGrantsSQL, replication.Literal(store.Table.SQL()), replication.Quote(store.Table.Schema), replication.Quote(role),
-		store.Table.SQL(), store.SequencesSQL(), replication.Literal(role)))
+	sql += block("grant", fmt.Sprintf(progressGrantsSQL, pgsession.Literal(store.Table.SQL()), pgsession.Quote(store.Table.Schema), pgsession.Quote(role),
+		store.Table.SQL(), store.SequencesSQL(), pgsession.Literal(role)))
 	for _, grant := range install.OptionalGrants(role) {
 		sql += "\n-- Optional: " + grant.Purpose + ".\n" + block("optional", fmt.Sprintf(optionalGrantSQL, grant.HeldSQL, grant.SQL))
 	}
@@ -85,7 +85,7 @@ func (m *Matching) conditionSQL() string {
 	var conditions []string
 	add := func(subject, operator string, expressions []string) {
 		if len(expressions) > 0 {
-			conditions = append(conditions, subject+" "+operator+" "+replication.Literal("^("+strings.Join(expressions, "|")+")$"))
+			conditions = append(conditions, subject+" "+operator+" "+pgsession.Literal("^("+strings.Join(expressions, "|")+")$"))
 		}
 	}
 	var patterns []string

@@ -33,7 +33,7 @@ func (s *pass) loadLedger(ctx context.Context) error {
 	if err := json.Unmarshal(text, s.ledger); err != nil {
 		return replication.Human.Problem("state", "%w", repair.SQL(
 			fmt.Errorf("the pruner's state for %s is invalid: %w; start over, which keeps the rows whose delivery cannot be proven again", s.table, err),
-			"DELETE FROM "+state+" WHERE name = "+replication.Literal(s.table.String())))
+			"DELETE FROM "+state+" WHERE name = "+pgsession.Literal(s.table.String())))
 	}
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // listEntry finds the entries of a list, in which a backslash escapes a comma.
@@ -28,10 +27,10 @@ func SplitList(list string) (entries []string) {
 }
 
 // Pattern is an entry of table.include.list that is a regular expression.
-type Pattern struct{ replication.List }
+type Pattern struct{ dbstate.List }
 
 // matches also accepts the pattern's own text, because a table's name may contain any character.
-func (p Pattern) matches(name replication.Name) bool {
+func (p Pattern) matches(name dbstate.Name) bool {
 	return p.String() == name.String() || p.Match(name.String())
 }
 
@@ -39,7 +38,7 @@ func (p Pattern) matches(name replication.Name) bool {
 type Matching struct {
 	Patterns []Pattern
 	// Limits holds the relay's other lists. They also apply to Config.Tables.
-	Limits replication.Filter
+	Limits dbstate.Filter
 	// Payload is a column that a matching table must have. A wide pattern must not expose other tables to deletion.
 	Payload string
 	// RelaysList reports that Config.Tables was written for the relay, so those tables need the column too.
@@ -51,7 +50,7 @@ func (c *Config) HasOutbox() bool { return len(c.Tables)+len(c.Matching.Patterns
 
 // target is a table with its retention policy.
 type target struct {
-	name      replication.Name
+	name      dbstate.Name
 	table     *catalog.Table // nil if it does not exist
 	ageBy     AgeSource
 	column    string
@@ -60,7 +59,7 @@ type target struct {
 	matched   bool // a pattern selected it, so it may come and go
 }
 
-func (c *Config) outboxTarget(name replication.Name) target {
+func (c *Config) outboxTarget(name dbstate.Name) target {
 	return target{name: name, ageBy: c.AgeBy, column: c.TimeColumn, retention: c.Retention}
 }
 
@@ -78,7 +77,7 @@ func (c *Config) namedTargets() (all []target) {
 }
 
 // findTargets returns the tables that a configuration selects, and calls notOutbox for each selected relation that cannot be an outbox.
-func (c *Config) findTargets(ctx context.Context, conn *pgx.Conn, relations []catalog.Relation, notOutbox func(replication.Name)) ([]target, error) {
+func (c *Config) findTargets(ctx context.Context, conn *pgx.Conn, relations []catalog.Relation, notOutbox func(dbstate.Name)) ([]target, error) {
 	targets, oids := c.resolve(relations)
 	tables, err := catalog.ReadTables(ctx, conn, oids, catalog.Columns{Position: c.Progress.Column, Payload: c.Matching.Payload})
 	if err != nil {
@@ -100,7 +99,7 @@ func (c *Config) findTargets(ctx context.Context, conn *pgx.Conn, relations []ca
 	return withoutMembers(ctx, conn, targets)
 }
 
-func (p *Pruner) warnNotOutbox(name replication.Name) {
+func (p *Pruner) warnNotOutbox(name dbstate.Name) {
 	if p.once("no outbox " + name.String()) {
 		p.log.Warn().Stringer("table", name).Str("column", p.cfg.Matching.Payload).
 			Msg("not pruning a relation in table.include.list: it is not a table with the column in table.field.event.payload")
@@ -130,12 +129,12 @@ func withoutMembers(ctx context.Context, conn *pgx.Conn, targets []target) ([]ta
 
 // resolve returns the selected tables and the OID of each, which is 0 for a named table that does not exist.
 func (c *Config) resolve(relations []catalog.Relation) (targets []target, oids []uint32) {
-	exact := make(map[replication.Name]catalog.Relation, len(relations))
+	exact := make(map[dbstate.Name]catalog.Relation, len(relations))
 	folded := make(map[string]catalog.Relation, len(relations))
 	for _, r := range relations {
 		exact[r.Name], folded[strings.ToLower(r.String())] = r, r
 	}
-	taken := map[replication.Name]bool{}
+	taken := map[dbstate.Name]bool{}
 	add := func(t target, oid uint32) {
 		if !taken[t.name] {
 			taken[t.name] = true

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -20,7 +21,7 @@ const tenants = `tenant_.*\.outbox`
 
 // matching selects the tables by a pattern instead of by name.
 func matching(t testing.TB, pattern string) func(*prune.Config) {
-	list, err := replication.ParseList(pattern)
+	list, err := dbstate.ParseList(pattern)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestMissingTableDoesNotStopTheOthers(t *testing.T) {
 	r.insert(1)
 	defer r.follow()()
 	r.refused(r.pass(func(c *prune.Config) {
-		c.Tables = []replication.Name{{Schema: "public", Table: "gone"}, {Schema: "public", Table: "OUTBOX"}}
+		c.Tables = []dbstate.Name{{Schema: "public", Table: "gone"}, {Schema: "public", Table: "OUTBOX"}}
 	}), replication.Configuration, "public.gone does not exist")
 	r.want("")
 }
@@ -101,7 +102,7 @@ func TestExcludedTablesAreNotPruned(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, tableDDL+"; "+progressDDL)
 	r.addTenants(1, 2, pollTenant)
-	excluded, err := replication.ParseList("tenant_2")
+	excluded, err := dbstate.ParseList("tenant_2")
 	if err != nil {
 		t.Fatal(err)
 	}

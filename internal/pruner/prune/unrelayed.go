@@ -8,7 +8,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A slot proves that a relay has read past a row, and not that it has sent the row. So if the publication is wider than
@@ -17,12 +16,12 @@ import (
 // RelaySelection is what a shared file says about the tables of its relay.
 type RelaySelection struct {
 	Slot   string
-	Filter replication.Filter
+	Filter dbstate.Filter
 	// IsDefault reports that the file has no list. The relay may then have one from a flag or a variable.
 	IsDefault bool
 }
 
-func (s *RelaySelection) match(name replication.Name) bool {
+func (s *RelaySelection) match(name dbstate.Name) bool {
 	return s.Filter.Match(name.Schema, name.Table)
 }
 

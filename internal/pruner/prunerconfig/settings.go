@@ -17,13 +17,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/metricdoc"
 	"github.com/outbox-relay/outbox-relay/internal/process/web"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Program is the name of the pruner's executable.
@@ -93,9 +93,9 @@ func (s *Settings) declareProof(g *options.Group) {
 	g.List(&s.slots, "slot.name", []string{sharedfile.DefaultSlot}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{sharedfile.DefaultPublication}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
 	options.Parsed(g, &p.Progress.Table, "progress.table", progress.DefaultProgress.String(),
-		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", replication.ParseName, options.Identifier())
+		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", dbstate.ParseName, options.Identifier())
 	g.String(&p.Progress.Column, "table.field.position", progress.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
-	options.Parsed(g, &p.State, "state.table", install.DefaultState.String(), "`table` that stores the pruner's state", replication.ParseName, options.Identifier())
+	options.Parsed(g, &p.State, "state.table", install.DefaultState.String(), "`table` that stores the pruner's state", dbstate.ParseName, options.Identifier())
 	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))
 	options.Parsed(g, &p.AssumeBefore, "assume.relayed.before", "",
 		"treat rows older than this `time` (2026-11-30T12:00:00Z) as delivered, without proof", parseTime)
@@ -193,12 +193,12 @@ func (s *Settings) role() string {
 }
 
 // parseNames reads tables separated by commas.
-func parseNames(text string) (names []replication.Name, err error) {
+func parseNames(text string) (names []dbstate.Name, err error) {
 	for part := range strings.SplitSeq(text, ",") {
 		if strings.TrimSpace(part) == "" {
 			continue
 		}
-		name, err := replication.ParseName(part)
+		name, err := dbstate.ParseName(part)
 		if err != nil {
 			return nil, err
 		}

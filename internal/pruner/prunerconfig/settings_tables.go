@@ -10,8 +10,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/config/sharedfile"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // ageAuto selects the timestamp column if one is configured.
@@ -23,9 +23,9 @@ func (s *Settings) declareOutbox(g *options.Group) {
 		"comma-separated outbox `tables`, as schema.table or as the relay's regular expressions; the default applies only without inbox.table",
 		parseTableList, options.IdentifierUnlessShared())
 	limits := &p.Matching.Limits
-	options.Parsed(g, &limits.ExcludeTables, "table.exclude.list", "", "`tables` in table.include.list that are not pruned", replication.ParseList)
-	options.Parsed(g, &limits.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables", replication.ParseList)
-	options.Parsed(g, &limits.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list", replication.ParseList)
+	options.Parsed(g, &limits.ExcludeTables, "table.exclude.list", "", "`tables` in table.include.list that are not pruned", dbstate.ParseList)
+	options.Parsed(g, &limits.IncludeSchemas, "schema.include.list", "", "`schemas` to search for outbox tables", dbstate.ParseList)
+	options.Parsed(g, &limits.ExcludeSchemas, "schema.exclude.list", "", "`schemas` to exclude; alternative to schema.include.list", dbstate.ParseList)
 	g.String(&p.Matching.Payload, "table.field.event.payload", "payload", "`column` that a table must have to be selected by a regular expression or a shared file", options.NotEmpty())
 	g.Duration(&p.Retention, "retention", 168*time.Hour, "age at which a delivered row is deleted", options.AtLeast(time.Duration(0)))
 	g.String(&p.TimeColumn, "table.field.event.timestamp", "", "`column` with a row's creation time: timestamptz, timestamp or date")
@@ -55,15 +55,15 @@ func (s *Settings) declarePartitions(g *options.Group) {
 
 // tableList is the value of table.include.list.
 type tableList struct {
-	names    []replication.Name
+	names    []dbstate.Name
 	patterns []prune.Pattern
 }
 
 // parseTableList reads names, and regular expressions as the relay accepts them.
 func parseTableList(text string) (list tableList, err error) {
 	for _, entry := range prune.SplitList(text) {
-		name, nameErr := replication.ParseName(entry)
-		pattern, patternErr := replication.ParseList(strings.ReplaceAll(entry, ",", `\,`))
+		name, nameErr := dbstate.ParseName(entry)
+		pattern, patternErr := dbstate.ParseList(strings.ReplaceAll(entry, ",", `\,`))
 		plain := strings.Contains(entry, `"`) || !strings.ContainsAny(entry, `\^$*+?()[]{}|`)
 		switch {
 		case nameErr == nil && (plain || patternErr != nil || !strings.Contains(entry, ".") && !strings.Contains(entry, `\`)):

@@ -56,10 +56,10 @@ func (s *headerSample) add(value []byte) {
 func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, column string, unchecked *skipped) (headerSample, error) {
 	sample := headerSample{column: column}
 	sql := fmt.Sprintf(`SELECT value FROM (SELECT %s::text AS value FROM %s LIMIT %d) first WHERE octet_length(value) <= %d`,
-		replication.Quote(column), replication.Quote(rel.Namespace, rel.Name), sampledRows, sampledBytes)
+		pgsession.Quote(column), pgsession.Quote(rel.Namespace, rel.Name), sampledRows, sampledBytes)
 	err := pgsession.Tx{ReadOnly: true, LockTimeout: time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 		var value []byte
-		return replication.EachRow(ctx, conn, []any{&value}, func() error {
+		return pgsession.EachRow(ctx, conn, []any{&value}, func() error {
 			sample.add(value)
 			return nil
 		}, sql)
@@ -119,7 +119,7 @@ func (n *notes) headers(ctx context.Context, conn *pgx.Conn, tables []dbstate.Ra
 	defer n.notChecked("headers", &unchecked)
 	var unused string // about a column without values so far
 	for _, t := range tables[:min(len(tables), sampledTables)] {
-		rel, err := replication.DescribeTable(ctx, conn, t.OID)
+		rel, err := dbstate.DescribeTable(ctx, conn, t.OID)
 		if err != nil {
 			return err
 		}

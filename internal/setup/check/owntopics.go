@@ -136,7 +136,7 @@ func (c *Config) readRowTopics(ctx context.Context) rowTopics {
 }
 
 func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibility.Table, topics map[string]bool) error {
-	rel, err := replication.DescribeTable(ctx, conn, t.OID)
+	rel, err := dbstate.DescribeTable(ctx, conn, t.OID)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibilit
 		sampleSQL(t, rel.Columns[route].Name), schema.MaxTopicName)
 	return pgsession.Tx{ReadOnly: true, LockTimeout: time.Second}.Run(ctx, conn, func(ctx context.Context) error {
 		var value string
-		return replication.EachRow(ctx, conn, []any{&value}, func() error {
+		return pgsession.EachRow(ctx, conn, []any{&value}, func() error {
 			if topic := c.Targets.Before + value + c.Targets.After; schema.CheckTopicName(topic) == nil {
 				topics[topic] = true
 			}
@@ -161,11 +161,11 @@ func (c *Config) addRowTopics(ctx context.Context, conn *pgx.Conn, t *eligibilit
 // appended, unless a vacuum has made room for them further up.
 func sampleSQL(t *eligibility.Table, column string) string {
 	rows := func(clause string) string {
-		return fmt.Sprintf("(SELECT %s AS value FROM %s outbox %s LIMIT %d)", replication.Quote(column), t.SQL(), clause, routedRowsPerTable)
+		return fmt.Sprintf("(SELECT %s AS value FROM %s outbox %s LIMIT %d)", pgsession.Quote(column), t.SQL(), clause, routedRowsPerTable)
 	}
 	switch {
 	case t.Position.Indexed && t.Position.Meets(dbstate.ForSetup):
-		return rows("ORDER BY " + replication.Quote(t.Position.Column) + " DESC")
+		return rows("ORDER BY " + pgsession.Quote(t.Position.Column) + " DESC")
 	case t.Kind != dbstate.Ordinary || !t.Select: // a grant of some columns does not cover ctid
 		return rows("")
 	}

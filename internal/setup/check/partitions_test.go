@@ -3,7 +3,7 @@ package check_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // Another relay may read the other partitions, so publishing the parent would pause this one, and listing it would duplicate events.
@@ -15,7 +15,7 @@ func TestRelayOfAPartitionGetsNoSuggestion(t *testing.T) {
 		ALTER PUBLICATION outbox_relay SET TABLE part_0`)
 	for list, wanted := range map[string]bool{"public.part_0": false, "public.missing": true} {
 		var err error
-		if r.config.Replication.Tables.IncludeTables, err = replication.ParseList(list); err != nil {
+		if r.config.Replication.Tables.IncludeTables, err = dbstate.ParseList(list); err != nil {
 			t.Fatal(err)
 		}
 		report := r.run(t)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -49,7 +49,7 @@ var brokenDatabases = []broken{
 	{name: "column list", sql: "ALTER PUBLICATION outbox_relay SET TABLE outbox (id, aggregatetype, aggregateid)", check: "postgresql.table", level: check.Error, code: 2, message: "column list omits", mends: true},
 	{name: "no table", sql: "DROP TABLE outbox", check: "postgresql.table", level: check.Error, code: 2, message: "no table of database"},
 	{name: "a table without its schema", sql: "CREATE SCHEMA shop; CREATE TABLE shop.sent (LIKE outbox)",
-		options: func(r *rig) { r.config.Replication.Tables.IncludeTables, _ = replication.ParseList("Sent") },
+		options: func(r *rig) { r.config.Replication.Tables.IncludeTables, _ = dbstate.ParseList("Sent") },
 		check:   "postgresql.table", level: check.Error, code: 2, message: "write shop.sent"},
 	{name: "a view", sql: "ALTER TABLE outbox RENAME TO o; CREATE VIEW outbox AS SELECT * FROM o", check: "postgresql.table", level: check.Error, code: 2, message: "is a view"},
 	{name: "column missing", options: func(r *rig) { r.router.EventPayload = "body" }, check: "postgresql.table", level: check.Error, code: 2, message: "body"},
@@ -198,7 +198,7 @@ func (quiet) WaitingForTransaction(int32, string, string, time.Duration) {}
 
 // tables sets table.include.list.
 func (r *rig) tables(list string) {
-	tables, err := replication.ParseList(list)
+	tables, err := dbstate.ParseList(list)
 	if err != nil {
 		panic(err)
 	}

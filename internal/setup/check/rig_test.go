@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -45,13 +46,13 @@ func newRig(t *testing.T, server *pgserver.Server) *rig {
 	r.db.Exec(t, schema.DDL)
 	r.db.Exec(t, "CREATE ROLE "+r.role+" LOGIN REPLICATION")
 	r.db.Exec(t, "CREATE PUBLICATION outbox_relay FOR TABLE public.outbox WITH (publish = 'insert')")
-	tables, err := replication.ParseList("public.outbox")
+	tables, err := dbstate.ParseList("public.outbox")
 	if err != nil {
 		t.Fatal(err)
 	}
 	bootstrap, _ := kafkatest.NewFake(t, 2, []string{"outbox.event.Order"}, kfake.NumBrokers(1))
 	r.config.Database = "test"
-	r.config.Replication = start.Config{CreateSlot: true, Config: replication.Config{Slot: "slot_" + unique, Publication: "outbox_relay", Tables: replication.Filter{IncludeTables: tables}, ApplicationName: "outbox-relay@test"}}
+	r.config.Replication = start.Config{CreateSlot: true, Config: replication.Config{Slot: "slot_" + unique, Publication: "outbox_relay", Tables: dbstate.Filter{IncludeTables: tables}, ApplicationName: "outbox-relay@test"}}
 	r.config.Kafka = kafka.Config{BootstrapServers: []string{bootstrap}, MaxRequestSize: 1 << 20}
 	r.config.Replication.Connect = func() (*pgx.ConnConfig, error) {
 		return pgx.ParseConfig(strings.Replace(r.db.DSN, "postgres@", r.role+"@", 1))

@@ -12,8 +12,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/snapshotsql"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -63,7 +63,7 @@ func (n *notes) selection(ctx context.Context, tables *source.Tables) {
 }
 
 // selectionOptions names the options that put the operator's SQL into a snapshot, or returns "".
-func selectionOptions(chosen replication.Selection) string {
+func selectionOptions(chosen dbstate.RowSelection) string {
 	var names []string
 	if chosen.Where != "" {
 		names = append(names, repair.Option("snapshot.where"))
@@ -93,8 +93,8 @@ func (n *notes) streamSnapshots() (due []dueSnapshot) {
 	for i := range n.facts.Tables {
 		if t := &n.facts.Tables[i]; t.Chosen && (t.Kind == "r" || t.Kind == "p") { // the snapshot omits what cannot be published
 			due = append(due, dueSnapshot{t.Carried(), []string{
-				snapshotsql.Estimate(t.FromSQL(), chosen),
-				snapshotsql.Rows(t.Carried(), t.FromSQL(), chosen),
+				chosen.EstimateSQL(t.FromSQL()),
+				chosen.RowsSQL(t.Carried(), t.FromSQL()),
 			}})
 		}
 	}
@@ -120,7 +120,7 @@ func (n *notes) pollingSnapshots(ctx context.Context, conn *pgx.Conn, shapes []c
 			continue
 		}
 		rel := shapes[i].Relation
-		query := snapshotsql.OlderRows(rel, replication.Quote(rel.Namespace, rel.Name), n.Polling.Selection, n.Polling.Position, row.Done)
+		query := n.Polling.Selection.OlderRowsSQL(rel, pgsession.Quote(rel.Namespace, rel.Name), n.Polling.Position, row.Done)
 		due = append(due, dueSnapshot{rel, []string{query}})
 	}
 	return due, nil

@@ -7,15 +7,15 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
 const aboutSnapshot = "postgresql.snapshot"
 
-var misspelled = replication.Selection{Where: "sentAt IS NULL"}
+var misspelled = dbstate.RowSelection{Where: "sentAt IS NULL"}
 
 // newSnapshotRig has one row, and has never been started.
 func newSnapshotRig(t *testing.T, mode progress.Mode) *rig {
@@ -28,7 +28,7 @@ func newSnapshotRig(t *testing.T, mode progress.Mode) *rig {
 	return r
 }
 
-func (r *rig) runWithSnapshot(t *testing.T, mode start.SnapshotMode, chosen replication.Selection) check.Report {
+func (r *rig) runWithSnapshot(t *testing.T, mode start.SnapshotMode, chosen dbstate.RowSelection) check.Report {
 	t.Helper()
 	r.config.Replication.Snapshot, r.config.Replication.Selection = mode, chosen
 	r.config.Polling.Before, r.config.Polling.Selection = mode != start.NoData, chosen
@@ -48,7 +48,7 @@ func TestSelectionOfADueSnapshot(t *testing.T) {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
 			r := newSnapshotRig(t, mode)
-			for want, chosen := range map[string]replication.Selection{
+			for want, chosen := range map[string]dbstate.RowSelection{
 				"42703": misspelled,
 				"22007": {Where: "now() > 'yesterdy'"},
 				"08P01": {Where: "type = $1"},
@@ -56,7 +56,7 @@ func TestSelectionOfADueSnapshot(t *testing.T) {
 			} {
 				expect(t, r.runWithSnapshot(t, start.Initial, chosen), 2, aboutSnapshot, check.Error, "public.outbox", want, "check -snapshot.")
 			}
-			failsForEachRow := replication.Selection{Where: "1 / (length(aggregateid) - 1) = 1 -- comment", OrderBy: "type -- comment"}
+			failsForEachRow := dbstate.RowSelection{Where: "1 / (length(aggregateid) - 1) = 1 -- comment", OrderBy: "type -- comment"}
 			expect(t, r.runWithSnapshot(t, start.Initial, failsForEachRow), 0, aboutSnapshot, check.OK)
 			expectNoSnapshot(t, r.runWithSnapshot(t, start.NoData, misspelled))
 		})
@@ -70,7 +70,7 @@ func TestSelectionBehindALockIsAWarning(t *testing.T) {
 	if _, err := r.db.Connect(t).Exec(t.Context(), "BEGIN; LOCK sent"); err != nil {
 		t.Fatal(err)
 	}
-	report := r.runWithSnapshot(t, start.Initial, replication.Selection{Where: "id NOT IN (SELECT id FROM public.sent)"})
+	report := r.runWithSnapshot(t, start.Initial, dbstate.RowSelection{Where: "id NOT IN (SELECT id FROM public.sent)"})
 	expect(t, report, 0, aboutSnapshot, check.Warning, "could not be checked", "lock timeout")
 }
 
@@ -83,7 +83,7 @@ func TestSelectionAfterPollingHasStarted(t *testing.T) {
 	// Only a table that joins gets a snapshot.
 	r.db.Exec(t, "CREATE TABLE joined (LIKE outbox INCLUDING ALL)")
 	var err error
-	if r.config.Replication.Tables.IncludeTables, err = replication.ParseList("public.outbox,public.joined"); err != nil {
+	if r.config.Replication.Tables.IncludeTables, err = dbstate.ParseList("public.outbox,public.joined"); err != nil {
 		t.Fatal(err)
 	}
 	r.track(t, "public.joined")

@@ -24,7 +24,7 @@ func FindUnsent(ctx context.Context, c Config) (Unsent, error) {
 	}
 	tables, headers := notes{Config: &c}, notes{Config: &c}
 	err := pgsession.WithConn(ctx, c.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		selection, err := dbstate.Select(ctx, conn, &c.Replication.Tables, &c.Replication.Tables.ExcludeTables)
+		selection, err := dbstate.Select(ctx, conn, &c.Replication.Tables)
 		if err != nil {
 			return err
 		}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // UnsentRowsCode is the SQLSTATE of a warning about rows that will not be sent.
@@ -54,18 +54,18 @@ type Start struct {
 }
 
 // Track returns the statement that adds a table's position column and progress row.
-func (s *Setup) Track(name replication.Name, start Start) string {
-	return s.forEach([]replication.Name{name}, start.FirstIf, isolationBlock, beginBlock, s.track(start))
+func (s *Setup) Track(name dbstate.Name, start Start) string {
+	return s.forEach([]dbstate.Name{name}, start.FirstIf, isolationBlock, beginBlock, s.track(start))
 }
 
 // ReportSkipped returns a statement that warns about the rows that will not be sent.
-func (s *Setup) ReportSkipped(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, beginBlock, skippedBlock)
+func (s *Setup) ReportSkipped(name dbstate.Name) string {
+	return s.forEach([]dbstate.Name{name}, Never, beginBlock, skippedBlock)
 }
 
 // ReportUnpublished is ReportSkipped for a table without a position that was just published.
-func (s *Setup) ReportUnpublished(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, beginBlock, unpublishedBlock)
+func (s *Setup) ReportUnpublished(name dbstate.Name) string {
+	return s.forEach([]dbstate.Name{name}, Never, beginBlock, unpublishedBlock)
 }
 
 // beginBlock precedes the other blocks, but follows isolationBlock, whose commit would end its settings.
@@ -95,8 +95,8 @@ const AttachableIndexSQL = `(indnatts = 1 AND NOT indisunique AND indclass[0] IN
                 WHERE opcdefault AND amname = 'btree'))`
 
 // IndexIfSmall returns a statement that indexes the position, or warns that the table is too large to do that while writers wait.
-func (s *Setup) IndexIfSmall(name replication.Name) string {
-	return s.forEach([]replication.Name{name}, Never, beginBlock, index("WARNING", "outbox-relay -setup"))
+func (s *Setup) IndexIfSmall(name dbstate.Name) string {
+	return s.forEach([]dbstate.Name{name}, Never, beginBlock, index("WARNING", "outbox-relay -setup"))
 }
 
 // index returns indexBlock with the level of its message for a large table, and with what completes the setup then.
@@ -124,10 +124,10 @@ func (s *Setup) createTable() string {
 
 // forEach returns one statement that runs the blocks for each table. It commits between
 // tables, so that only one is locked at a time.
-func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...string) string {
+func (s *Setup) forEach(tables []dbstate.Name, firstIf string, blocks ...string) string {
 	names := make([]string, len(tables))
 	for i, name := range tables {
-		names[i] = replication.Literal(name.SQL())
+		names[i] = pgsession.Literal(name.SQL())
 	}
 	commit := ""
 	if len(tables) > 1 {
@@ -135,25 +135,25 @@ func (s *Setup) forEach(tables []replication.Name, firstIf string, blocks ...str
 	}
 	publications := "true"
 	if s.Publication != "" {
-		publications = "p.pubname = " + replication.Literal(s.Publication)
+		publications = "p.pubname = " + pgsession.Literal(s.Publication)
 	}
 	body := strings.NewReplacer(
-		"$store", replication.Literal(s.Progress.SQL()),
+		"$store", pgsession.Literal(s.Progress.SQL()),
 		"$shard_suffix", dbstate.ShardSuffixPattern,
 		"$shard_migration", dbstate.ShardMigration,
 		"$row", s.store().RowSQL("target"),
 		"$add_row", s.addRow(firstIf),
 		"$delete_row", s.store().DeleteHintSQL("target"),
-		"$attribute", replication.Literal(s.Position),
-		"$grantee", replication.Literal(s.Role),
-		"$name", replication.Literal(s.Name),
-		"$hazard", replication.Literal(repair.ColumnHazard),
-		"$order_advice", replication.Literal(repair.OrderAdvice(s.Position)),
-		"$granted", replication.Literal(GrantCode),
-		"$unsent", replication.Literal(UnsentRowsCode),
+		"$attribute", pgsession.Literal(s.Position),
+		"$grantee", pgsession.Literal(s.Role),
+		"$name", pgsession.Literal(s.Name),
+		"$hazard", pgsession.Literal(repair.ColumnHazard),
+		"$order_advice", pgsession.Literal(repair.OrderAdvice(s.Position)),
+		"$granted", pgsession.Literal(GrantCode),
+		"$unsent", pgsession.Literal(UnsentRowsCode),
 		"$publications", publications,
 		"$invalidated", dbstate.SlotInvalidatedSQL,
-		"$tracked_column", dbstate.TrackedColumnSQL("target", replication.Literal(progress.DefaultPosition)),
+		"$tracked_column", dbstate.TrackedColumnSQL("target", pgsession.Literal(progress.DefaultPosition)),
 		"$attachable", AttachableIndexSQL,
 		"$members", dbstate.MembersSQL("ARRAY[target::oid]"),
 		"$usable", dbstate.UsablePositionSQL,

@@ -6,17 +6,18 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
-var outbox = replication.Name{Schema: "public", Table: "outbox"}
+var outbox = dbstate.Name{Schema: "public", Table: "outbox"}
 
 func newSetup() *ddl.Setup {
 	return &ddl.Setup{
 		Name:        "relay",
 		Publication: "events",
-		Progress:    replication.Name{Schema: "public", Table: "outbox_relay"},
+		Progress:    dbstate.Name{Schema: "public", Table: "outbox_relay"},
 		Position:    "position",
 		Tables:      []string{"public.outbox"},
 		Role:        "relay",
@@ -54,7 +55,7 @@ func TestLayout(t *testing.T) {
 		}
 		var names []string
 		for _, column := range newSetup().Relation(outbox, tt.layout).Columns {
-			if slices.Contains(names, column.Name) || !strings.Contains(statements[0], "\n    "+replication.Quote(column.Name)) {
+			if slices.Contains(names, column.Name) || !strings.Contains(statements[0], "\n    "+pgsession.Quote(column.Name)) {
 				t.Errorf("%s: column %q is repeated, or not in %s", name, column.Name, sql)
 			}
 			names = append(names, column.Name)
@@ -66,7 +67,7 @@ func TestSequenceNamesFitAndDiffer(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, table := range []string{"outbox", strings.Repeat("x", 62) + "a", strings.Repeat("x", 62) + "b", "x" + strings.Repeat("é", 31)} {
-		name, err := replication.ParseName(newSetup().SequenceName(replication.Name{Schema: "public", Table: table}))
+		name, err := dbstate.ParseName(newSetup().SequenceName(dbstate.Name{Schema: "public", Table: table}))
 		if err != nil || len(name.Table) > ddl.MaxNameBytes || !utf8.ValidString(name.Table) || seen[name.Table] {
 			t.Errorf("%s: got %q, %v", table, name.Table, err)
 		}
@@ -121,10 +122,10 @@ func TestNamesStayText(t *testing.T) {
 	t.Parallel()
 	s := newSetup()
 	s.Position, s.Publication = "$name", "$tables"
-	odd := replication.Name{Schema: "public", Table: "it's $setup$"}
+	odd := dbstate.Name{Schema: "public", Table: "it's $setup$"}
 	for sql, literal := range map[string]string{
-		s.Track(odd, ddl.Start{FirstIf: ddl.Never}):                                   "'$name'",
-		s.CreateOrExtendPublication(ddl.Publication{Tables: []replication.Name{odd}}): "'$tables'",
+		s.Track(odd, ddl.Start{FirstIf: ddl.Never}):                               "'$name'",
+		s.CreateOrExtendPublication(ddl.Publication{Tables: []dbstate.Name{odd}}): "'$tables'",
 	} {
 		if !strings.HasPrefix(sql, "DO $_setup$") || !strings.Contains(sql, `'"public"."it''s $setup$"'`) || !strings.Contains(sql, literal) {
 			t.Errorf("a name was taken for code:\n%s", sql)

@@ -9,7 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -87,7 +88,7 @@ func (s *Setup) columns(layout Layout, sequence string) (distinct []column) {
 		{cmp.Or(layout.AggregateID, "aggregateid"), key, "NOT NULL"},
 		{"type", varcharType, "NOT NULL"},
 		{cmp.Or(layout.Payload, "payload"), payload, ""},
-		{headers, jsonbType, "CHECK (jsonb_typeof(" + replication.Quote(headers) + ") IN ('object', 'null'))"},
+		{headers, jsonbType, "CHECK (jsonb_typeof(" + pgsession.Quote(headers) + ") IN ('object', 'null'))"},
 		{layout.Timestamp, timestampType, "NOT NULL DEFAULT (now() AT TIME ZONE 'UTC')"}, // the router rejects a time zone
 		{"created_at", timestamptzType, "NOT NULL DEFAULT now()"},
 		position,
@@ -115,11 +116,11 @@ func (s *Setup) columns(layout Layout, sequence string) (distinct []column) {
 
 // CreateOutbox returns the statements that create an outbox. PostgreSQL names
 // its sequence, unless sequence is set.
-func (s *Setup) CreateOutbox(name replication.Name, layout Layout, sequence string) []string {
+func (s *Setup) CreateOutbox(name dbstate.Name, layout Layout, sequence string) []string {
 	columns := s.columns(layout, sequence)
 	var lines []string
 	for _, c := range columns {
-		lines = append(lines, strings.TrimRight(fmt.Sprintf("    %-15s %s %s", replication.Quote(c.name), c.kind.sql, c.constraint), " "))
+		lines = append(lines, strings.TrimRight(fmt.Sprintf("    %-15s %s %s", pgsession.Quote(c.name), c.kind.sql, c.constraint), " "))
 	}
 	statements := []string{"CREATE TABLE " + name.SQL() + " (\n" + strings.Join(lines, ",\n") + "\n)"}
 	if columns[0].name != s.Position {
@@ -139,7 +140,7 @@ func (s *Setup) GuessedColumns(layout Layout) (guessed []string) {
 }
 
 // Relation describes the table of CreateOutbox as the router would see it.
-func (s *Setup) Relation(name replication.Name, layout Layout) *schema.Relation {
+func (s *Setup) Relation(name dbstate.Name, layout Layout) *schema.Relation {
 	rel := &schema.Relation{Namespace: name.Schema, Name: name.Table, ReplicaIdentity: 'd'}
 	for i, c := range s.columns(layout, "") {
 		rel.Columns = append(rel.Columns, schema.Column{
@@ -162,11 +163,11 @@ func (s *Setup) WithPosition(rel *schema.Relation) *schema.Relation {
 }
 
 // SequenceName returns a quoted name for the sequence of a table's position: PostgreSQL's own choice, if that fits.
-func (s *Setup) SequenceName(table replication.Name) string {
+func (s *Setup) SequenceName(table dbstate.Name) string {
 	name := table.Table + "_" + s.Position + "_seq"
 	if len(name) > MaxNameBytes {
 		suffix := fmt.Sprintf("_%08x_seq", crc32.ChecksumIEEE([]byte(name)))
 		name = strings.ToValidUTF8(name[:MaxNameBytes-len(suffix)], "") + suffix
 	}
-	return replication.Quote(table.Schema, name)
+	return pgsession.Quote(table.Schema, name)
 }

@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Publication describes the publication that a setup creates.
 type Publication struct {
-	Tables  []replication.Name
+	Tables  []dbstate.Name
 	Updates bool // the relay is to see them
 	Keyless bool // a table has no replica identity, so publishing its updates or deletes would make them fail
 }
@@ -21,7 +21,7 @@ func (s *Setup) CreatePublication(p Publication) string {
 	for _, name := range p.Tables {
 		tables = append(tables, name.SQL())
 	}
-	sql, operations := "CREATE PUBLICATION "+replication.Quote(s.Publication), "insert"
+	sql, operations := "CREATE PUBLICATION "+pgsession.Quote(s.Publication), "insert"
 	if len(tables) > 0 {
 		sql += " FOR TABLE " + strings.Join(tables, ", ")
 	}
@@ -60,35 +60,35 @@ const keylessSQL = `        IF (SELECT pubupdate OR pubdelete FROM pg_publicatio
 func (s *Setup) CreateOrExtendPublication(p Publication) string {
 	var tables []string
 	for _, name := range p.Tables {
-		tables = append(tables, replication.Literal(name.SQL()))
+		tables = append(tables, pgsession.Literal(name.SQL()))
 	}
 	guard := ""
 	if p.Keyless {
 		guard = keylessSQL
 	}
 	return do(strings.NewReplacer(
-		"$publication", replication.Literal(s.Publication),
+		"$publication", pgsession.Literal(s.Publication),
 		"$create", s.CreatePublication(p),
 		"$tables", strings.Join(tables, ", "),
-		"$any_mark", replication.Literal(dbstate.MarkPrefix),
-		"$own_mark", replication.Literal(dbstate.Mark(s.Name)),
+		"$any_mark", pgsession.Literal(dbstate.MarkPrefix),
+		"$own_mark", pgsession.Literal(dbstate.Mark(s.Name)),
 	).Replace(strings.Replace(extendPublicationSQL, "$keyless", guard, 1)))
 }
 
 // FirstStartSQL returns a condition for a migration: nothing shows that the relay ever had a slot for the existing outboxes.
-func (s *Setup) FirstStartSQL(existing []replication.Name) string {
-	sql := fmt.Sprintf("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = %s)", replication.Literal(s.Name))
+func (s *Setup) FirstStartSQL(existing []dbstate.Name) string {
+	sql := fmt.Sprintf("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = %s)", pgsession.Literal(s.Name))
 	if len(existing) == 0 {
 		return sql
 	}
 	var tables []string
 	for _, name := range existing {
-		tables = append(tables, replication.Literal(name.SQL()))
+		tables = append(tables, pgsession.Literal(name.SQL()))
 	}
 	return fmt.Sprintf(`%s
         AND NOT EXISTS (SELECT FROM pg_publication WHERE pubname = %s)
         AND NOT EXISTS (SELECT FROM unnest(ARRAY[%s]::regclass[]) t WHERE strpos(obj_description(t, 'pg_class'), %s) > 0)`,
-		sql, replication.Literal(s.Publication), strings.Join(tables, ", "), replication.Literal(dbstate.Mark(s.Name)))
+		sql, pgsession.Literal(s.Publication), strings.Join(tables, ", "), pgsession.Literal(dbstate.Mark(s.Name)))
 }
 
 // ForMigrationTools ends a statement with a semicolon, and lets no other of its lines end with one. Tools such as

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // CreateProgress returns the statement that creates the progress table, without its comments.
@@ -23,23 +24,23 @@ func (s *Setup) CreateProgress() string {
 }
 
 // CreateIndex returns the statement that indexes the position.
-func (s *Setup) CreateIndex(name replication.Name, concurrently bool) string {
+func (s *Setup) CreateIndex(name dbstate.Name, concurrently bool) string {
 	how := ""
 	if concurrently {
 		how = "CONCURRENTLY "
 	}
-	return "CREATE INDEX " + how + "ON " + name.SQL() + " (" + replication.Quote(s.Position) + ")"
+	return "CREATE INDEX " + how + "ON " + name.SQL() + " (" + pgsession.Quote(s.Position) + ")"
 }
 
 // InsertFirstRow is Track with a first start, for a table that the same transaction created.
-func (s *Setup) InsertFirstRow(name replication.Name) string { return s.store().AddEmptyRowSQL(name) }
+func (s *Setup) InsertFirstRow(name dbstate.Name) string { return s.store().AddEmptyRowSQL(name) }
 
 // InsertSlotRow returns the statement that adds the row of a relay whose tables have no position.
 // If the condition holds, the relay may create the slot once.
 func (s *Setup) InsertSlotRow(firstIf string) string { return s.store().AddSlotRowSQL(firstIf) }
 
 // GrantSequence returns a grant on the sequence of a column, whatever its name will be.
-func GrantSequence(privileges string, name replication.Name, column, role string) string {
+func GrantSequence(privileges string, name dbstate.Name, column, role string) string {
 	return do(fmt.Sprintf("BEGIN EXECUTE format('GRANT %s ON SEQUENCE %%s TO %%I', pg_get_serial_sequence(%s, %s), %s); END",
-		privileges, replication.Literal(name.SQL()), replication.Literal(column), replication.Literal(role)))
+		privileges, pgsession.Literal(name.SQL()), pgsession.Literal(column), pgsession.Literal(role)))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -41,7 +42,7 @@ type Result struct {
 	// OwesRows means that an outbox has rows which only polling can send.
 	OwesRows bool
 	// MissingInboxes lists the tables of inbox.table that the application has yet to create.
-	MissingInboxes []replication.Name
+	MissingInboxes []dbstate.Name
 	// Locked lists the tables that a query would have to wait for.
 	Locked []string
 }
@@ -195,7 +196,7 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 	// No change can be planned without those rows. But a deployment may repeat the setup as a program's own role, and
 	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
 	ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name
-	lacksOutbox := slices.ContainsFunc(r.config.plainNames(), func(name replication.Name) bool { return !facts.hasTable(name) })
+	lacksOutbox := slices.ContainsFunc(r.config.plainNames(), func(name dbstate.Name) bool { return !facts.hasTable(name) })
 	if ownRole && facts.rowsHidden && !lacksOutbox && !facts.hasJoiningTable(r.config.Script.Name) {
 		return &Plan{Warnings: []string{"the setup can only check the database: " + err.Error()}, Locked: facts.locked, PrunerHasRun: facts.prunerHasRun}, nil
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -25,13 +25,13 @@ func (f *Facts) readColumns(ctx context.Context, conn *pgx.Conn, c *Config) erro
 		t.shape = &schema.Relation{OID: t.OID, Namespace: t.Schema, Name: t.Table.Table, ReplicaIdentity: t.ReplicaIdentity}
 		shapes[t.OID] = t.shape
 	}
-	err := replication.EachColumn(ctx, conn, oidsOf(unknown), func(a replication.Attribute) {
+	err := dbstate.ReadColumns(ctx, conn, oidsOf(unknown), func(a dbstate.Attribute) {
 		shapes[a.Table].Columns = append(shapes[a.Table].Columns, a.Column)
 	})
 	if err != nil {
 		return err
 	}
-	types := replication.NewTypes(conn)
+	types := dbstate.NewTypes(dbstate.On(conn))
 	for _, t := range unknown {
 		if err := types.Describe(ctx, t.shape); err != nil {
 			return err

@@ -71,7 +71,7 @@ func TestAJoiningTableFailsThePlanOnlyIfItsRowsAreBlocked(t *testing.T) {
 		for oid := range d.rows {
 			d.rows[oid] = progress.Registration{OID: oid, Started: true}
 		}
-		joining := d.addTable(replication.Name{Schema: "public", Table: "joining"})
+		joining := d.addTable(dbstate.Name{Schema: "public", Table: "joining"})
 		d.outboxes = append(d.outboxes, joining)
 		d.addPosition(joining)
 		joining.neverUsed, d.config.NoRecovery = random.IntN(3) == 0, random.IntN(4) == 0

@@ -11,7 +11,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -23,7 +22,7 @@ type Facts struct {
 	database string
 	schemas  map[string]bool
 
-	tables   map[replication.Name]*table // the outboxes, and the other tables that the configuration names
+	tables   map[dbstate.Name]*table // the outboxes, and the other tables that the configuration names
 	outboxes []*table
 	locked   []string
 

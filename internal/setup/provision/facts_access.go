@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // accessFacts say what the roles may do.
@@ -73,7 +73,7 @@ func (f *Facts) readRoles(ctx context.Context, conn *pgx.Conn, c *Config) error 
 	f.roles = make(map[string]role)
 	var name string
 	var r role
-	return replication.EachRow(ctx, conn, []any{&name, &r.login, &r.replication, &r.iam}, func() error {
+	return pgsession.EachRow(ctx, conn, []any{&name, &r.login, &r.replication, &r.iam}, func() error {
 		f.roles[name] = r
 		return nil
 	}, `SELECT rolname::text, rolcanlogin,
@@ -103,7 +103,7 @@ func (f *Facts) readPrivileges(ctx context.Context, conn *pgx.Conn, c *Config) e
 	}
 	f.held = make(map[privilege]bool)
 	var p privilege
-	return replication.EachRow(ctx, conn, []any{&p.role, &p.object, &p.name}, func() error {
+	return pgsession.EachRow(ctx, conn, []any{&p.role, &p.object, &p.name}, func() error {
 		f.held[p] = true
 		return nil
 	}, `SELECT r.rolname::text, o.object, p.name
@@ -131,7 +131,7 @@ func (f *Facts) readPolicies(ctx context.Context, conn *pgx.Conn, c *Config) err
 	f.restricted = make(map[roleOnTable]string)
 	var key roleOnTable
 	var commands string
-	return replication.EachRow(ctx, conn, []any{&key.role, &key.table, &commands}, func() error {
+	return pgsession.EachRow(ctx, conn, []any{&key.role, &key.table, &commands}, func() error {
 		f.restricted[key] = commands
 		return nil
 	}, `SELECT r.rolname::text, t.oid, (SELECT coalesce(string_agg(polcmd::text, ''), '') FROM pg_catalog.pg_policy, unnest(polroles) grantee

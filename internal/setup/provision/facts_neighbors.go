@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // neighborFacts describe who else uses the database.
@@ -99,7 +99,7 @@ func (f *Facts) readSharedPublications(ctx context.Context, conn *pgx.Conn, c *C
 func (f *Facts) readDefaultWriters(ctx context.Context, conn *pgx.Conn, _ *Config) error {
 	f.defaultWriters = map[string][]string{}
 	var schema, name string
-	return replication.EachRow(ctx, conn, []any{&schema, &name}, func() error {
+	return pgsession.EachRow(ctx, conn, []any{&schema, &name}, func() error {
 		f.defaultWriters[schema] = append(f.defaultWriters[schema], name)
 		return nil
 	}, `SELECT DISTINCT coalesce(n.nspname::text, ''), CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(a.grantee)::text END

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // isFirstStart is the rule that keeps a repeated setup from hiding a lost slot. A slot is useless without a
@@ -43,7 +43,7 @@ func (p *planner) neverHadAnEvent() bool {
 func (p *planner) firstStartSQL() string {
 	switch {
 	case p.offline:
-		var existing []replication.Name
+		var existing []dbstate.Name
 		for _, t := range p.outboxes {
 			existing = append(existing, t.Name)
 		}
@@ -70,5 +70,5 @@ func (p *planner) mark(step *Step, t *table) {
 	}
 	const without = "a restore of the outbox alone will look like a first start"
 	step.addChange(Change{Kind: Track, Text: "record the relay's name in the comment of " + t.String(), without: without},
-		"COMMENT ON TABLE "+t.SQL()+" IS "+replication.Literal(comment))
+		"COMMENT ON TABLE "+t.SQL()+" IS "+pgsession.Literal(comment))
 }

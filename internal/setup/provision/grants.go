@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // privilege is one privilege of one role on one object.
@@ -27,8 +28,8 @@ type need struct {
 
 func required(role, privileges string) need { return need{role: role, privileges: privileges} }
 
-func databaseObject(name string) string { return "DATABASE " + replication.Quote(name) }
-func schemaObject(name string) string   { return "SCHEMA " + replication.Quote(name) }
+func databaseObject(name string) string { return "DATABASE " + pgsession.Quote(name) }
+func schemaObject(name string) string   { return "SCHEMA " + pgsession.Quote(name) }
 func sequenceObject(name string) string { return "SEQUENCE " + name }
 
 // lacking merges the needs of each role, and drops the privileges that it has on the object.
@@ -68,7 +69,7 @@ func describeObject(object string) string {
 }
 
 // grantTable includes the use of the table's schema.
-func (p *planner) grantTable(step *Step, name replication.Name, needs ...need) {
+func (p *planner) grantTable(step *Step, name dbstate.Name, needs ...need) {
 	var usage []need
 	for _, n := range needs {
 		usage = append(usage, need{n.role, "USAGE", n.without})

@@ -11,7 +11,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // database is a model of PostgreSQL that understands the statements of a plan.
@@ -33,7 +32,7 @@ func newDatabase(t *testing.T, c *Config) *database {
 // plan works on a copy, as it would on the result of Inspect.
 func (d *database) plan() (*Plan, error) {
 	f := d.Facts
-	f.tables, f.outboxes = map[replication.Name]*table{}, nil
+	f.tables, f.outboxes = map[dbstate.Name]*table{}, nil
 	for name, t := range d.tables {
 		f.tables[name] = new(*t)
 	}
@@ -49,7 +48,7 @@ func (d *database) plan() (*Plan, error) {
 	return NewPlan(d.config, &f)
 }
 
-func (d *database) addTable(name replication.Name) *table {
+func (d *database) addTable(name dbstate.Name) *table {
 	t := newTable(name)
 	d.lastOID++
 	t.OID, t.neverUsed, d.tables[name] = d.lastOID, true, t
@@ -77,7 +76,7 @@ func (d *database) deleteRows() { d.rows, d.slotRow = map[uint32]progress.Regist
 func (d *database) dropPublication() {
 	d.publication = nil
 	for _, t := range d.outboxes {
-		t.unpublished = []replication.Name{t.Name}
+		t.unpublished = []dbstate.Name{t.Name}
 	}
 }
 
@@ -106,13 +105,13 @@ func (d *database) execute(sql string) {
 	} else if m := grantSQL.FindStringSubmatch(sql); m != nil {
 		d.grant(m[1], m[2], m[3])
 	} else if m := sequenceSQL.FindStringSubmatch(sql); m != nil {
-		d.grant(m[1], sequenceObject(d.tables[replication.Name{Schema: m[2], Table: m[3]}].Position.Sequence), m[4])
+		d.grant(m[1], sequenceObject(d.tables[dbstate.Name{Schema: m[2], Table: m[3]}].Position.Sequence), m[4])
 	} else if m := roleSQL.FindStringSubmatch(sql); m != nil {
 		d.roles[m[1]] = role{login: true, replication: m[2] == "REPLICATION"}
 	} else if m := schemaSQL.FindStringSubmatch(sql); m != nil {
 		d.schemas[m[1]] = true
 	} else if m := tableSQL.FindStringSubmatch(sql); m != nil {
-		if t := d.addTable(replication.Name{Schema: m[1], Table: m[2]}); slices.Contains(d.outboxes, t) {
+		if t := d.addTable(dbstate.Name{Schema: m[1], Table: m[2]}); slices.Contains(d.outboxes, t) {
 			d.addPosition(t)
 		}
 	} else if sql == script.InsertSlotRow(ddl.Always) || sql == script.InsertSlotRow(ddl.Never) {

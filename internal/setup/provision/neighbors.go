@@ -9,7 +9,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // checkNamesAreFree rejects a slot, progress rows or a publication that belong to another relay.
@@ -54,7 +53,7 @@ func (p *planner) isOurs(t *table) bool {
 
 // wasSelected recognizes an outbox that was renamed to make room for its successor: its sequence keeps the old name.
 func (p *planner) wasSelected(t *dbstate.Table) bool {
-	sequence, err := replication.ParseName(t.Position.Sequence)
+	sequence, err := dbstate.ParseName(t.Position.Sequence)
 	former, _, found := strings.Cut(sequence.Table, "_"+p.Script.Position+"_seq")
 	return err == nil && found && p.Filter.Match(t.Schema, former)
 }
@@ -129,7 +128,7 @@ func (p *planner) otherRelayOf(t *dbstate.Table) string {
 }
 
 // lookAlikes returns the unselected tables that the application may be writing its events to.
-func (p *planner) lookAlikes() (names []replication.Name) {
+func (p *planner) lookAlikes() (names []dbstate.Name) {
 	for _, t := range p.unselected {
 		relayed := p.hasRow(t.OID)
 		if t.lookAlike && !relayed && !p.Filter.Excludes(t.Schema, t.Table.Table) && (p.Script.Implicit || p.otherRelayOf(&t.Table) == "") {
@@ -160,7 +159,7 @@ func (p *planner) warnAboutReaders() {
 		if tables := p.createdWhere(pub.GetsNewTable); tables != nil {
 			p.warn("%s", repair.SharedNewTables(pub.Name, "the new "+joinNames(tables)))
 		}
-		var widened []replication.Name
+		var widened []dbstate.Name
 		for _, t := range p.widenedTables {
 			if pub.GetsNewColumn(&t.Table) {
 				widened = append(widened, t.Name)
@@ -178,7 +177,7 @@ func (p *planner) warnAboutReaders() {
 }
 
 // createdWhere returns the new tables whose schema matches.
-func (p *planner) createdWhere(match func(schema string) bool) (names []replication.Name) {
+func (p *planner) createdWhere(match func(schema string) bool) (names []dbstate.Name) {
 	for _, name := range p.createdTables {
 		if match(name.Schema) {
 			names = append(names, name)

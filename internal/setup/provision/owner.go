@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // ownerGrants says which of PostgreSQL's prerequisites for a change of owner are missing. A superuser needs neither.
@@ -46,9 +46,9 @@ func (p *planner) warnAboutOwner() {
 			continue
 		}
 		managers = append(managers, manager)
-		role, schema := replication.Quote(manager), replication.Quote(name.Schema)
+		role, schema := pgsession.Quote(manager), pgsession.Quote(name.Schema)
 		if slices.Contains(p.ownerGrants.memberships, manager) {
-			add("GRANT " + role + " TO " + replication.Quote(p.administrator))
+			add("GRANT " + role + " TO " + pgsession.Quote(p.administrator))
 		}
 		if !p.schemas[name.Schema] {
 			add("ALTER SCHEMA " + schema + " OWNER TO " + role)

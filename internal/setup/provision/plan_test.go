@@ -12,7 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
@@ -32,16 +31,16 @@ func eachSeed(t *testing.T, test func(*testing.T, *rand.Rand)) {
 // randomDatabase has up to three outboxes, some of which exist. No relay has run on it.
 func randomDatabase(t *testing.T, random *rand.Rand, streams bool) *database {
 	names := []string{"public.outbox", "north.outbox", "south.events"}[:1+random.IntN(3)]
-	list, err := replication.ParseList(strings.Join(names, ","))
+	list, err := dbstate.ParseList(strings.Join(names, ","))
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &Config{
 		Script: ddl.Setup{
 			Name: "relay", Publication: "outbox_relay", Position: "position", Tables: names, Recover: streams,
-			Progress: replication.Name{Schema: "public", Table: "outbox_relay"},
+			Progress: dbstate.Name{Schema: "public", Table: "outbox_relay"},
 		},
-		Filter:       replication.Filter{IncludeTables: list},
+		Filter:       dbstate.Filter{IncludeTables: list},
 		AddPosition:  !streams || random.IntN(2) == 0,
 		Relay:        Role{Name: "relay", Password: "secret"},
 		Applications: []string{"app"},
@@ -183,7 +182,7 @@ func TestASchemaDumpMayStart(t *testing.T) {
 func TestAnotherRelaysNamesAreRejected(t *testing.T) {
 	eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		d := randomDatabase(t, random, true)
-		billing := neighbor{Table: newTable(replication.Name{Schema: "billing", Table: "outbox"}).Table, published: true, publishedAny: true}
+		billing := neighbor{Table: newTable(dbstate.Name{Schema: "billing", Table: "outbox"}).Table, published: true, publishedAny: true}
 		billing.OID = 1000
 		option := "slot.name"
 		switch random.IntN(4) {

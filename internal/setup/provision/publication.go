@@ -7,8 +7,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -36,7 +36,7 @@ func (p *planner) publish(step *Step, t *table) bool {
 			entries = append(entries, "ONLY "+member.SQL()) // adding a parent fails if one of its children is published
 		}
 		step.add(Publish, "add "+joinNames(t.unpublished)+" to publication "+name,
-			"ALTER PUBLICATION "+replication.Quote(name)+" ADD TABLE "+strings.Join(entries, ", "))
+			"ALTER PUBLICATION "+pgsession.Quote(name)+" ADD TABLE "+strings.Join(entries, ", "))
 		p.publishedTables = append(p.publishedTables, t.unpublished...)
 		return true
 	}

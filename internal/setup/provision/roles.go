@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -25,7 +26,7 @@ func (p *planner) planRoles() {
 }
 
 func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
-	name := replication.Quote(wanted.Name)
+	name := pgsession.Quote(wanted.Name)
 	existing, exists := p.roles[wanted.Name]
 	switch {
 	case wanted.Name == "":
@@ -47,9 +48,9 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 }
 
 func (p *planner) allowReplication(roleName string) {
-	change, sql := "give role "+roleName+" the attribute REPLICATION", "ALTER ROLE "+replication.Quote(roleName)+" REPLICATION"
+	change, sql := "give role "+roleName+" the attribute REPLICATION", "ALTER ROLE "+pgsession.Quote(roleName)+" REPLICATION"
 	if p.replicationGroup != "" {
-		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+replication.Quote(roleName)
+		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+pgsession.Quote(roleName)
 	}
 	step := &Step{ifDenied: &repair.Problem{
 		Err: replication.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION. Only a superuser can grant it or, "+

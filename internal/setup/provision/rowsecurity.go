@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // Some platforms enable row-level security on every new table. The facts show that only after the
@@ -37,7 +37,7 @@ func (p *planner) admit(step *Step, t *table, role string, cmd command, without 
 		policy, clause = "insert_"+role, "FOR INSERT TO %s WITH CHECK (true)"
 	}
 	step.addChange(Change{Kind: Grant, Text: fmt.Sprintf("create a row-level security policy on %s that admits %s", t, role), without: without},
-		"CREATE POLICY "+replication.Quote(policy)+" ON "+t.SQL()+" "+fmt.Sprintf(clause, replication.Quote(role)))
+		"CREATE POLICY "+pgsession.Quote(policy)+" ON "+t.SQL()+" "+fmt.Sprintf(clause, pgsession.Quote(role)))
 }
 
 // admitReturning lets an application read back the rows that it inserts, which needs a policy for SELECT.
@@ -50,7 +50,7 @@ func (p *planner) admitReturning(step *Step, t *table, role string) {
 		Text:    fmt.Sprintf("create a row-level security policy that lets %s read %s", role, t),
 		without: "row-level security rejects INSERT ... RETURNING for role " + role,
 	}
-	step.addChange(change, "CREATE POLICY "+replication.Quote("select_"+role)+" ON "+t.SQL()+" FOR SELECT TO "+replication.Quote(role)+" USING (true)")
+	step.addChange(change, "CREATE POLICY "+pgsession.Quote("select_"+role)+" ON "+t.SQL()+" FOR SELECT TO "+pgsession.Quote(role)+" USING (true)")
 }
 
 // requireBypass reports the roles that must see every event. BYPASSRLS applies to all tables, so the operator grants it.

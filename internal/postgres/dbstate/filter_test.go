@@ -1,16 +1,16 @@
-package replication_test
+package dbstate_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
-func list(t *testing.T, text string) replication.List {
+func list(t *testing.T, text string) dbstate.List {
 	t.Helper()
-	l, err := replication.ParseList(text)
+	l, err := dbstate.ParseList(text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestFilter(t *testing.T) {
 		{"PostGIS's own", ".*", "", "", "", "public", "spatial_ref_sys", false},
 	}
 	for _, tt := range tests {
-		f := replication.Filter{IncludeTables: list(t, tt.include), ExcludeTables: list(t, tt.exclude), IncludeSchemas: list(t, tt.schemas), ExcludeSchemas: list(t, tt.notSchemas)}
+		f := dbstate.Filter{IncludeTables: list(t, tt.include), ExcludeTables: list(t, tt.exclude), IncludeSchemas: list(t, tt.schemas), ExcludeSchemas: list(t, tt.notSchemas)}
 		if err := f.Validate(); err != nil {
 			t.Errorf("%s: %v", tt.name, err)
 		}
@@ -53,12 +53,12 @@ func TestFilter(t *testing.T) {
 func TestFilterRefusesContradictions(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
-		filter replication.Filter
+		filter dbstate.Filter
 		want   string
 	}{
-		{replication.Filter{}, "table.include.list is empty"},
-		{replication.Filter{IncludeTables: list(t, "a.b"), ExcludeTables: list(t, "a.c")}, "table.include.list and table.exclude.list"},
-		{replication.Filter{IncludeSchemas: list(t, "a"), ExcludeSchemas: list(t, "b")}, "schema.include.list and schema.exclude.list"},
+		{dbstate.Filter{}, "table.include.list is empty"},
+		{dbstate.Filter{IncludeTables: list(t, "a.b"), ExcludeTables: list(t, "a.c")}, "table.include.list and table.exclude.list"},
+		{dbstate.Filter{IncludeSchemas: list(t, "a"), ExcludeSchemas: list(t, "b")}, "schema.include.list and schema.exclude.list"},
 	}
 	for _, tt := range tests {
 		if err := tt.filter.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -90,7 +90,7 @@ func TestList(t *testing.T) {
 		{"public.STRASSE", "public.straße", false}, // only ASCII folds
 	}
 	for _, tt := range tests {
-		l, err := replication.ParseList(tt.list)
+		l, err := dbstate.ParseList(tt.list)
 		if err != nil {
 			t.Errorf("%q: %v", tt.list, err)
 			continue
@@ -104,11 +104,11 @@ func TestList(t *testing.T) {
 func TestListRefuses(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"public.outbox,a(b": `"a(b"`, `a,b\`: "backslash"} {
-		if _, err := replication.ParseList(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := dbstate.ParseList(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %s", text, err, want)
 		}
 	}
-	empty, err := replication.ParseList(" , ")
+	empty, err := dbstate.ParseList(" , ")
 	if err != nil || !empty.Empty() {
 		t.Errorf("got %v, %v, want an empty list", empty, err)
 	}
@@ -117,7 +117,7 @@ func TestListRefuses(t *testing.T) {
 // A list that gave up would skip events without a word. A machine that stands still makes any pattern slow.
 func TestSlowPatternStillMatches(t *testing.T) {
 	t.Parallel()
-	list, err := replication.ParseList(`(?=a)(a|aa)+b|a*`)
+	list, err := dbstate.ParseList(`(?=a)(a|aa)+b|a*`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,23 +132,14 @@ func TestSlowPatternStillMatches(t *testing.T) {
 
 func TestParseName(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]replication.Name{
+	for text, want := range map[string]dbstate.Name{
 		"outbox": {Schema: "public", Table: "outbox"}, "shop.outbox": {Schema: "shop", Table: "outbox"},
 		` shop.Outbox `: {Schema: "shop", Table: "Outbox"}, `"a.b".c`: {Schema: "a.b", Table: "c"}, `a."b.c"`: {Schema: "a", Table: "b.c"},
 		"": {}, ".": {}, "a.": {}, ".a": {}, "a.b.c": {}, `"a`: {}, `"a"b`: {}, `""`: {},
 	} {
-		got, err := replication.ParseName(text)
-		if got != want || (err != nil) != (want == replication.Name{}) {
+		got, err := dbstate.ParseName(text)
+		if got != want || (err != nil) != (want == dbstate.Name{}) {
 			t.Errorf("%q: %v, %v, want %v", text, got, err, want)
 		}
-	}
-}
-
-// Every release has had these five fields, so a program may write them without their names.
-func TestFilterLiteralNeedsNoFieldNames(t *testing.T) {
-	t.Parallel()
-	f := replication.Filter{list(t, `public\.outbox`), replication.List{}, replication.List{}, replication.List{}, false}
-	if !f.Match("public", "outbox") || f.Match("public", "other") {
-		t.Errorf("%s selects other tables than public.outbox", f)
 	}
 }

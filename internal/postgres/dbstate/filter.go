@@ -1,11 +1,10 @@
-package replication
+package dbstate
 
 import (
 	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/schema/javaregex"
 )
 
@@ -18,6 +17,10 @@ type Filter struct {
 	ExcludeSchemas List // schema.exclude.list
 
 	None bool // there is no outbox table: the events are messages
+
+	// Own are never outboxes. Match ignores them, because only the columns tell such a table from an outbox of the
+	// same name; see Selector.
+	Own OwnTables
 }
 
 // Match reports whether the table is an outbox table. PostgreSQL's own tables
@@ -88,14 +91,7 @@ func (f Filter) String() string {
 type List struct {
 	text     string
 	patterns []*javaregex.Regexp
-
-	ownTablesField //nolint:unused // it implements dbstate.ExcludeList
 }
-
-// ownTablesField lets Filter.ExcludeTables carry the names of the relay's and the pruner's own tables. A further field of
-// Filter would break literals without field names. Match ignores those names, because only the columns tell such a
-// table from an outbox of the same name; see dbstate.Selector.
-type ownTablesField = dbstate.OwnTablesField //nolint:unused // List embeds it
 
 // ParseList reads a list. Its errors name the expression.
 func ParseList(text string) (List, error) {
@@ -158,40 +154,3 @@ func (l List) everything() bool { return len(l.patterns) == 1 && l.patterns[0].S
 
 // String returns the list as it was given.
 func (l List) String() string { return l.text }
-
-// Selection says which rows of a table are read that were there before, and in which
-// order: SQL of the operator's. The zero value is all, as they are stored.
-type Selection struct {
-	Where   string // snapshot.where
-	OrderBy string // snapshot.order.by
-
-	// Position is table.field.position. It is the default order of tables in which it is a
-	// serial or identity column.
-	Position string
-}
-
-// ByPosition returns the selection sorted by a position column, unless it has an order.
-func (s Selection) ByPosition(column string) Selection {
-	if s.OrderBy == "" {
-		s.OrderBy = Quote(column) + ", tableoid, ctid" // rows that predate the column all have position 0
-	}
-	return s
-}
-
-// SQL is what follows the table's name in a SELECT. more is one more condition, or "".
-func (s Selection) SQL(more string) string {
-	var conditions []string
-	for _, c := range []string{s.Where, more} {
-		if c != "" {
-			conditions = append(conditions, "("+c+"\n)") // the operator's may end in a comment
-		}
-	}
-	out := ""
-	if len(conditions) > 0 {
-		out = " WHERE " + strings.Join(conditions, " AND ")
-	}
-	if s.OrderBy != "" {
-		out += " ORDER BY " + s.OrderBy
-	}
-	return out
-}
