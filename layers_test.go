@@ -163,7 +163,7 @@ func TestSQLStaysInItsHome(t *testing.T) {
 			"internal/postgres/slotguard",
 			"internal/postgres/dbstate/functions.go", // it calls them without a slot
 			// These only print the statement for an operator, with what it loses.
-			"replication/streamadvice.go", "replication/errors.go",
+			"replication/streamadvice.go",
 			"replication/start/lostslot.go", "replication/start/neighbors.go", "internal/engine/source/slot.go",
 			"internal/engine/source/staleslot.go",
 		}},

@@ -38,11 +38,18 @@ func writtenWithoutPublication(slot string, cause error) error {
 		"If "+repair.Option("publication.name")+" was changed, restore the previous value instead of these steps, and nothing is lost"))
 }
 
+// AdvanceError is an error whose last step is a call of pg_replication_slot_advance. A caller that tracks the slot's
+// position must add its own step.
+type AdvanceError struct{ *repair.Procedure }
+
+// Unwrap returns the procedure.
+func (e *AdvanceError) Unwrap() error { return e.Procedure }
+
 // skipTransaction advises to skip the transaction that is being read. The server skips one whose commit record starts
 // before the confirmed position.
 func (s *Stream) skipTransaction(cause error, details ...string) error {
 	advance := fmt.Sprintf("SELECT pg_replication_slot_advance(%s, '%s')", pgsession.Literal(s.slot), s.dec.begin.CommitLSN+1)
-	return &advanceAdvice{&repair.Procedure{
+	return &AdvanceError{Procedure: &repair.Procedure{
 		Cause:   cause,
 		Details: append(details, "Later events wait in the slot. As a last resort, these steps skip the whole transaction"),
 		Steps: []repair.Step{

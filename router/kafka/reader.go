@@ -7,7 +7,7 @@ import (
 )
 
 // NewReader returns a read_committed partition reader that connects and authenticates as a Producer
-// with this configuration does. It serves this module's commands; the reader's API is not stable.
+// with this configuration does.
 func NewReader(cfg Config) *kafkaread.Reader {
 	cfg = cfg.withDefaults()
 	return kafkaread.New(kafkaread.Config{

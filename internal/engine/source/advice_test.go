@@ -8,19 +8,13 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
+	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
-// advancingAdvice stands for the stream's error, whose text has its own golden file in package replication.
-type advancingAdvice struct{ error }
-
-func (a advancingAdvice) Unwrap() error { return a.error }
-
-func (advancingAdvice) AdvisesAdvancingSlot() {}
-
 func TestIncidentMessages(t *testing.T) {
 	t.Parallel()
-	unreadable := fmt.Errorf(`read from slot "outbox_relay": %w`, advancingAdvice{&repair.Procedure{
+	unreadable := fmt.Errorf(`read from slot "outbox_relay": %w`, &replication.AdvanceError{Procedure: &repair.Procedure{
 		Cause: errors.New("a row is too large"),
 		Steps: []repair.Step{
 			repair.Do("Stop all relays of this slot"),
