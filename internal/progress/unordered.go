@@ -45,11 +45,6 @@ func (w *OrderWatch) Warn(log *zerolog.Logger) {
 	log.Warn().Msg("the snapshot includes rows without a known order, so a key may end on an old event. " + repair.OrderAdvice(w.position))
 }
 
-// OrderReporter is a replication.Handler that wants to know about a snapshot's rows without a known order.
-type OrderReporter interface {
-	SnapshotIsUnordered(table *schema.Relation, watch *OrderWatch)
-}
-
 // The search for a row without a position only improves a message, so it must not hold that message back for long.
 const (
 	orderSearchTimeout = 3 * time.Second

@@ -44,6 +44,10 @@ func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Sess
 	s := &Snapshot{snapshot: snapshot, session: session, settings: m.effective, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	if session != nil {
 		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
+		// Not for a replay: its command has said how the rows are sorted.
+		session.Snapshot.OnUnordered = func(table *schema.Relation, watch *progress.OrderWatch) {
+			watch.Warn(new(m.report.log.With().Stringer("table", table).Logger()))
+		}
 	}
 	s.progress.start(Progress{Since: time.Now(), ExpectedRows: expected})
 	return s
@@ -77,13 +81,6 @@ func (s *Snapshot) Complete() bool { return s.complete }
 type snapshotHandler struct {
 	replication.Handler
 	snapshot *Snapshot
-}
-
-// SnapshotIsUnordered implements progress.OrderReporter. The command that replays rows has said how they are sorted.
-func (h snapshotHandler) SnapshotIsUnordered(table *schema.Relation, watch *progress.OrderWatch) {
-	if h.snapshot.session != nil {
-		watch.Warn(new(h.snapshot.report.log.With().Stringer("table", table).Logger()))
-	}
 }
 
 func (h snapshotHandler) Begin(b replication.Begin) error {
