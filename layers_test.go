@@ -31,16 +31,17 @@ var layers = [][]string{
 	{"internal/engine/pipeline"},
 	{"internal/engine"},
 	{"replication/polling"},
-	{"internal/progress/checkpoint", "internal/setup/ddl"},
-	{"internal/progress/eligibility", "replication/start"},
+	{"replication/checkpoint", "replication/start", "internal/setup/ddl"},
+	{"replication"},
+	{"internal/progress/eligibility"},
 	{"internal/progress"},
 	{"internal/progress/cursor"},
 	{"internal/progress/pinnedsql", "internal/process", "router/registry"},
 	{"internal/config", "router/kafka"},
 	{"internal/process/daemon", "internal/kafka/receipt"},
-	{"replication", "router"},
+	{"router"},
 	{"internal/postgres/slotguard"},
-	{"internal/postgres/dbstate", "internal/postgres/visibility", "internal/setup/report"},
+	{"internal/postgres/dbstate", "internal/postgres/errclass", "internal/postgres/visibility", "internal/setup/report"},
 	{"internal/postgres/pgsession", "schema", "offsets"},
 	{"internal/postgres", "internal/kafka", "internal/auth", "internal/process/metricdesc"},
 	{"internal/base"},
@@ -119,7 +120,6 @@ func parseSource(t *testing.T, name string) source {
 }
 
 func TestImportsPointOneWay(t *testing.T) {
-	aboveReplication := []string{"internal/progress/checkpoint", "internal/verify"}
 	for _, s := range readSources(t) {
 		from, fromEntry := layerOf(s.dir())
 		if from < 0 {
@@ -128,9 +128,6 @@ func TestImportsPointOneWay(t *testing.T) {
 		for _, imported := range s.imports {
 			if to, toEntry := layerOf(imported); to <= from && toEntry != fromEntry {
 				t.Errorf("%s imports %s, which is not in a later layer", s.path, imported)
-			}
-			if strings.HasPrefix(s.path, "replication/") && slices.Contains(aboveReplication, imported) {
-				t.Errorf("%s imports %s, which builds on replication", s.path, imported)
 			}
 		}
 	}

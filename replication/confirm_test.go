@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
@@ -150,7 +151,7 @@ func TestWarningAboutSkippedRowsEndsTheStream(t *testing.T) {
 	t.Parallel()
 	withScriptedStream(t, func(t *testing.T, s scriptedStream) {
 		err := s.feed(&pgproto3.NoticeResponse{Code: "55000", Message: `skipped loading publication "outbox"`})
-		if err == nil || ClassOf(err) != Human {
+		if err == nil || errclass.Of(err) != errclass.Human {
 			t.Errorf("got %v, want an error that needs an operator", err)
 		}
 	})

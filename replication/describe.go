@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -70,7 +71,7 @@ func lookUp[T any](ctx context.Context, s *Stream, what string, query func(conte
 
 // mayPass reports whether a query can succeed later in the same session.
 func mayPass(err error) bool {
-	return ClassOf(err) == Transient && Reason(err) != repair.ReasonStandby && !shuttingDown(err)
+	return errclass.Of(err) == errclass.Transient && errclass.Reason(err) != repair.ReasonStandby && !shuttingDown(err)
 }
 
 // keepWaiting returns an error if a lookup must be given up. Ending the session would not make a slow or full

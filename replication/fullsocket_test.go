@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/memlimit"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -139,7 +140,7 @@ func TestErrorInAFullSocketFreesTheSlotAndFollowsTheRows(t *testing.T) {
 			awaitTrue(t, db, slotInactiveSQL)
 
 			close(r.room)
-			if err := r.awaitEnd(); replication.Reason(err) != "canceled" {
+			if err := r.awaitEnd(); errclass.Reason(err) != "canceled" {
 				t.Fatalf("the stream ended with %v, want the server's error", err)
 			}
 			r.wantRows(t, nil, "1", "2", "3")
@@ -220,7 +221,7 @@ func TestStreamEndsIfAnErrorDoesNotFitTheReadAhead(t *testing.T) {
 	db.Exec(t, cancelSQL)
 
 	err := r.awaitEnd()
-	if replication.ClassOf(err) != replication.Transient || !strings.Contains(err.Error(), "read-ahead buffer of 16 MiB is full") {
+	if errclass.Of(err) != errclass.Transient || !strings.Contains(err.Error(), "read-ahead buffer of 16 MiB is full") {
 		t.Errorf("the stream ended with %v", err)
 	}
 	if time.Until(*r.until.Load()) > 0 {

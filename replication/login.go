@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
@@ -18,8 +19,8 @@ import (
 // causes, which the server's routine tells apart in any language. A proxy may pass on only the message.
 func deniedLogin(config *pgx.ConnConfig, err error) error {
 	var denial pgconn.PgError
-	for _, attempt := range slices.Concat(joined(err), []error{err}) {
-		if pg, ok := errors.AsType[*pgconn.PgError](attempt); ok && Reason(pg) == repair.ReasonPrivilege {
+	for _, attempt := range slices.Concat(errclass.Joined(err), []error{err}) {
+		if pg, ok := errors.AsType[*pgconn.PgError](attempt); ok && errclass.Reason(pg) == repair.ReasonPrivilege {
 			denial = *pg
 			break
 		}
@@ -47,5 +48,5 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 // lacksLogin reports that the role has NOLOGIN, which shares its SQLSTATE with the rejections of pg_hba.conf.
 func lacksLogin(err error) bool {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && Reason(pg) == repair.ReasonAuth && strings.Contains(pg.Message, "not permitted to log in")
+	return ok && errclass.Reason(pg) == repair.ReasonAuth && strings.Contains(pg.Message, "not permitted to log in")
 }

@@ -3,6 +3,8 @@ package replication
 import (
 	"errors"
 	"time"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // A server that shuts down ends its SQL sessions, and then waits until the stream has confirmed everything.
@@ -16,7 +18,7 @@ const (
 	shutdownGrace = 2 * time.Second
 )
 
-var errServerShutdown = &Problem{Class: Transient, Reason: "admin_shutdown",
+var errServerShutdown = &errclass.Problem{Class: errclass.Transient, Reason: "admin_shutdown",
 	Err: errors.New("PostgreSQL is shutting down; disconnecting so that it does not wait for the relay")}
 
 // replyRequests follows the keepalives that ask for a status update. A running walsender asks only after half

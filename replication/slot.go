@@ -10,6 +10,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 )
@@ -32,7 +33,7 @@ func onInactiveSlot(ctx context.Context, cfg *Config, change func(context.Contex
 	return pgsession.WithConn(ctx, cfg.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
 		for {
 			err := change(ctx, conn)
-			if Reason(err) != repair.ReasonSlotActive {
+			if errclass.Reason(err) != repair.ReasonSlotActive {
 				return err
 			}
 			if waitErr := backoff.Sleep(ctx, 100*time.Millisecond); waitErr != nil {

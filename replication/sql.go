@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/rowlimit"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -76,7 +77,7 @@ func Reading(rel *schema.Relation, err error) error {
 			err, long.ActualBodyLen>>20, maxMessage>>20))
 	case errors.Is(err, pgsession.ErrUnstableRows):
 		return configuration("condition", err)
-	case Reason(err) == repair.ReasonPrivilege:
+	case errclass.Reason(err) == repair.ReasonPrivilege:
 		return fmt.Errorf("%w; if the table uses row-level security, the role needs BYPASSRLS. %s", err, repair.BypassHazard)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -207,8 +208,8 @@ func TestServerErrorKeepsItsState(t *testing.T) {
 	db.Exec(t, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = current_database()`)
 	h := &collector{rows: make(chan string, 10), at: stream.Position().Confirmed}
 	err := stream.Run(t.Context(), t.Context(), h, h)
-	if replication.Reason(err) != "admin_shutdown" {
-		t.Errorf("got reason %s of %v, want admin_shutdown", replication.Reason(err), err)
+	if errclass.Reason(err) != "admin_shutdown" {
+		t.Errorf("got reason %s of %v, want admin_shutdown", errclass.Reason(err), err)
 	}
 }
 
@@ -230,7 +231,7 @@ func TestPublicationHoleIsFatal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	err := stream.Run(ctx, ctx, h, h)
-	if replication.ClassOf(err) != replication.Human || replication.Reason(err) != "publication_missing" || !strings.Contains(err.Error(), "-snapshot.mode when_needed") {
+	if errclass.Of(err) != errclass.Human || errclass.Reason(err) != "publication_missing" || !strings.Contains(err.Error(), "-snapshot.mode when_needed") {
 		t.Errorf("got %v, want an end that names the way out", err)
 	}
 }
@@ -298,11 +299,11 @@ func wantSilent(t *testing.T, done <-chan error) {
 	t.Helper()
 	select {
 	case err := <-done:
-		if !errors.Is(err, replication.ErrServerSilent) {
-			t.Errorf("ended with %v, want %v", err, replication.ErrServerSilent)
+		if !errors.Is(err, errclass.ErrServerSilent) {
+			t.Errorf("ended with %v, want %v", err, errclass.ErrServerSilent)
 		}
-		if replication.ClassOf(err) != replication.Transient || replication.Reason(err) != "silent" {
-			t.Errorf("class %v, reason %q of %v", replication.ClassOf(err), replication.Reason(err), err)
+		if errclass.Of(err) != errclass.Transient || errclass.Reason(err) != "silent" {
+			t.Errorf("class %v, reason %q of %v", errclass.Of(err), errclass.Reason(err), err)
 		}
 	case <-time.After(30 * time.Second):
 		t.Fatal("it goes on")

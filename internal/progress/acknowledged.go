@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // The limit is a position that Kafka has acknowledged, plus at most the margin of an idle server. An unsent event can commit
@@ -32,7 +34,7 @@ const loadAcknowledgedSQL = `SELECT coalesce(CASE WHEN ` + oneOwnerSQL + ` AND `
 	THEN ` + acknowledgedSQL + ` END, '0/0')::text FROM $progress p WHERE $slot_rows`
 
 // EarlierTimeline returns the timeline on which the limit was stored, if that was in the same cluster and before a promotion.
-func (r SlotRecord) EarlierTimeline(now History) (timeline int32, found bool) {
+func (r SlotRecord) EarlierTimeline(now dbstate.History) (timeline int32, found bool) {
 	return r.history.Timeline, r.history.SystemID == now.SystemID && r.history.Timeline < now.Timeline
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -24,7 +25,7 @@ func newClaimant(t *testing.T) *claimant {
 	db := pgtest.NewDB(t)
 	c := &claimant{t: t, db: db, conn: db.Connect(t), store: store}
 	c.store.Relay, c.store.Recover = db.Name, true
-	c.store.Owner = progress.StreamOwner("claimant", progress.History{SystemID: "7", Timeline: 2})
+	c.store.Owner = progress.StreamOwner("claimant", dbstate.History{SystemID: "7", Timeline: 2})
 	execute(t, c.conn, progress.CreateSQL(store.Table))
 	execute(t, c.conn, `CREATE TABLE outbox ();
 		INSERT INTO outbox_relay (name, outbox, mode, fresh, start_position) VALUES (current_database(), 'outbox', 'replication', false, 0)`)
@@ -80,14 +81,14 @@ func TestClaimKeepsAHigherLimitOnlyIfItIsFromTheSameWAL(t *testing.T) {
 	const lower, slot, higher pglogrepl.LSN = 100, 200, 300
 	c := newClaimant(t)
 	for name, tt := range map[string]struct {
-		server       progress.History
+		server       dbstate.History
 		stored, want pglogrepl.LSN
 	}{
-		"a lower limit":                    {progress.History{SystemID: "7", Timeline: 2}, lower, slot},
-		"a crash has set the slot back":    {progress.History{SystemID: "7", Timeline: 2}, higher, higher},
-		"a failover has set the slot back": {progress.History{SystemID: "7", Timeline: 1}, higher, higher},
-		"another server":                   {progress.History{SystemID: "71", Timeline: 2}, higher, slot},
-		"beyond the end of the WAL":        {progress.History{SystemID: "7", Timeline: 1}, pgtest.FarAhead, slot},
+		"a lower limit":                    {dbstate.History{SystemID: "7", Timeline: 2}, lower, slot},
+		"a crash has set the slot back":    {dbstate.History{SystemID: "7", Timeline: 2}, higher, higher},
+		"a failover has set the slot back": {dbstate.History{SystemID: "7", Timeline: 1}, higher, higher},
+		"another server":                   {dbstate.History{SystemID: "71", Timeline: 2}, higher, slot},
+		"beyond the end of the WAL":        {dbstate.History{SystemID: "7", Timeline: 1}, pgtest.FarAhead, slot},
 	} {
 		c.db.Exec(t, `UPDATE outbox_relay SET checkpoint_at = now(), owner = $1, slot_seen = $2::text::pg_lsn`,
 			progress.StreamOwner("predecessor", tt.server), tt.stored.String())

@@ -10,18 +10,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // ErrLeaseLost is returned when another relay has taken over, or the server is not the
 // one that it was: what this process remembers counts for nothing then.
-var ErrLeaseLost = replication.Transient.Problem("lease_lost", "the progress row was changed by another relay, an operator or a failover; resuming from the stored progress")
+var ErrLeaseLost = errclass.Transient.Problem("lease_lost", "the progress row was changed by another relay, an operator or a failover; resuming from the stored progress")
 
 // ErrModeChanged is returned by Open and Cross when the progress table names the other mode.
 // The caller should call ModeOf again.
-var ErrModeChanged = replication.Transient.Problem("lease_lost", "another relay has switched the mode")
+var ErrModeChanged = errclass.Transient.Problem("lease_lost", "another relay has switched the mode")
 
 // takeSQL acquires all of the given rows or none, unless they changed after they were loaded.
 // It never waits for a lock. A leader renews only some of its rows, so a lease on any row counts.

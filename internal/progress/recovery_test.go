@@ -9,9 +9,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -178,7 +179,7 @@ func TestRefusalForReusedPositionsOutlastsARaisedSequence(t *testing.T) {
 		first := r.refuse()
 		execute(t, r.conn, continueAfter(20))
 		second := r.refuse()
-		if first == nil || second == nil || replication.ClassOf(second) != replication.Human {
+		if first == nil || second == nil || errclass.Of(second) != errclass.Human {
 			t.Fatalf("%s: got %v, and after the sequence was raised %v", name, first, second)
 		}
 		// Accepting another obstacle must not end the halt. Only the repair does.
@@ -192,7 +193,7 @@ func TestRefusalForReusedPositionsOutlastsARaisedSequence(t *testing.T) {
 func TestHaltIsStoredOnlyForARefusalOfTheCurrentRow(t *testing.T) {
 	t.Parallel()
 	r := newRecoveryRig(t)
-	refusal := replication.Human.Problem("slot_missing", "refused")
+	refusal := errclass.Human.Problem("slot_missing", "refused")
 	for name, tt := range map[string]struct {
 		sql    string
 		locked bool
@@ -221,7 +222,7 @@ func TestHaltIsStoredOnlyForARefusalOfTheCurrentRow(t *testing.T) {
 func TestHaltKeepsTheLimitOfTheSlot(t *testing.T) {
 	t.Parallel()
 	r := newRecoveryRig(t)
-	for _, owner := range []string{progress.StreamOwner("relay", progress.History{SystemID: "1", Timeline: 2}), "an earlier release", ""} {
+	for _, owner := range []string{progress.StreamOwner("relay", dbstate.History{SystemID: "1", Timeline: 2}), "an earlier release", ""} {
 		r.storeCheckpoint()
 		execute(t, r.conn, continueAfter(5)+`UPDATE outbox_relay SET slot_seen = '0/20', filter_until = '0/10',
 			owner = nullif(`+pgsession.Literal(owner)+`, '')`)

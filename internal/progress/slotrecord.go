@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // PostgreSQL gives a slot no identity. But the relay stores a limit before it confirms up to it,
@@ -20,26 +20,17 @@ import (
 // The limit is the highest slot_seen among the relay's rows. It counts only while their owner
 // ends in the server's history. Older releases confirm without a limit, and overwrite the owner.
 
-// History identifies a server's WAL.
-type History struct {
-	SystemID string
-	Timeline int32
-}
-
-// HistoryOf returns the history that a position belongs to.
-func HistoryOf(p replication.Position) History { return History{p.SystemID, p.Timeline} }
-
 const historyMarker = " streaming from "
 
 // StreamOwner returns the owner of the rows of a relay that keeps a limit.
-func StreamOwner(process string, h History) string {
+func StreamOwner(process string, h dbstate.History) string {
 	return fmt.Sprintf("%s%s%s %d", process, historyMarker, h.SystemID, h.Timeline)
 }
 
 // KeepsLimit reports whether a row's owner was made by StreamOwner.
 func KeepsLimit(owner string) bool { return strings.Contains(owner, historyMarker) }
 
-func parseHistory(owner string) (h History) {
+func parseHistory(owner string) (h dbstate.History) {
 	if _, text, found := strings.Cut(owner, historyMarker); found {
 		fmt.Sscan(text, &h.SystemID, &h.Timeline) //nolint:errcheck // the zero value means unknown
 	}
@@ -63,7 +54,7 @@ type SlotRecord struct {
 	FailoverUnknown error
 
 	owner   string
-	history History
+	history dbstate.History
 	// replayEnd is where this server stopped replaying WAL, if a relay was running at that point. See ReadFailover.
 	replayEnd pglogrepl.LSN
 }
@@ -72,7 +63,7 @@ type SlotRecord struct {
 func (r SlotRecord) Beyond(confirmed pglogrepl.LSN) bool { return r.Limit != 0 && confirmed > r.Limit }
 
 // Exceeded reports whether a slot that is confirmed to a position has skipped WAL that no relay read.
-func (r SlotRecord) Exceeded(confirmed pglogrepl.LSN, now History) bool {
+func (r SlotRecord) Exceeded(confirmed pglogrepl.LSN, now dbstate.History) bool {
 	switch {
 	case r.Limit == 0:
 		return false
@@ -118,7 +109,7 @@ func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord
 
 // ReadFailover completes a record for Exceeded. It queries the server only if the slot is beyond the limit on another
 // timeline. Where the replay functions are rejected, as on Aurora, no failover excuses such a slot.
-func (s Store) ReadFailover(ctx context.Context, conn *pgx.Conn, r *SlotRecord, confirmed pglogrepl.LSN, now History) error {
+func (s Store) ReadFailover(ctx context.Context, conn *pgx.Conn, r *SlotRecord, confirmed pglogrepl.LSN, now dbstate.History) error {
 	if !r.Beyond(confirmed) || r.history.Timeline == now.Timeline {
 		return nil
 	}

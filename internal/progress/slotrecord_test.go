@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/jackc/pglogrepl"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
 // slotHistory is a slot, its stored limit, and whether WAL that no relay has read was skipped.
 type slotHistory struct {
 	random    *rand.Rand
-	server    History
+	server    dbstate.History
 	end       pglogrepl.LSN
 	confirmed pglogrepl.LSN
 	read      pglogrepl.LSN // by a relay
@@ -56,7 +58,7 @@ func (h *slotHistory) disturb() {
 			h.confirmed, h.skipped = h.end, true
 		}
 	case 2: // a restore into a new server, whose positions are unrelated
-		h.server = History{SystemID: h.server.SystemID + "0", Timeline: 1}
+		h.server = dbstate.History{SystemID: h.server.SystemID + "0", Timeline: 1}
 		h.confirmed, h.skipped = h.between(1, h.end), true
 	}
 }
@@ -64,7 +66,7 @@ func (h *slotHistory) disturb() {
 func TestSlotRecordRevealsExactlyTheSkippedWAL(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(2000) {
-		h := &slotHistory{random: rand.New(rand.NewPCG(seed, 0)), server: History{"7", 1}, end: 10, confirmed: 10, read: 10, limit: 10}
+		h := &slotHistory{random: rand.New(rand.NewPCG(seed, 0)), server: dbstate.History{SystemID: "7", Timeline: 1}, end: 10, confirmed: 10, read: 10, limit: 10}
 		for round := 0; round < 20 && !h.skipped; round++ {
 			h.stream()
 			h.disturb()

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
@@ -71,7 +72,7 @@ func (s Store) ForgetLimit(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // AcceptSlot replaces the limit with the position of a slot that no relay has read yet.
-func (s Store) AcceptSlot(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN, h History) error {
+func (s Store) AcceptSlot(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN, h dbstate.History) error {
 	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET slot_seen = `+pgsession.Literal(at.String())+`, filter_until = NULL,
 		owner = `+pgsession.Literal(StreamOwner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.slotRowsSQL())
 }

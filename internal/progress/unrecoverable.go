@@ -2,7 +2,7 @@ package progress
 
 import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 const incompleteRecoveryGuide = "docs/recovery.md#when-recovery-cannot-be-complete"
@@ -34,7 +34,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	default:
 		procedure = recoverByPolling(repair.Run(sendRemaining, s.acceptAllSQL()))
 	}
-	procedure.Cause = replication.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events", s.Relay, causeText[cause])
+	procedure.Cause = errclass.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events", s.Relay, causeText[cause])
 	details := []string{"Reason: " + found.Reason}
 	if found.Repair != "" {
 		details = append(details, "Raising the sequence by hand hides the rows with reused positions, and does not send them")

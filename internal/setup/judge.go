@@ -20,6 +20,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
@@ -190,7 +191,7 @@ func failure(defect provision.Defect, p source.Problem, cause error) error {
 }
 
 func dependsOnLogin(subject source.Subject, cause error) bool {
-	return subject == source.AboutConnection || subject == source.AboutReplication || replication.Reason(cause) == repair.ReasonPrivilege
+	return subject == source.AboutConnection || subject == source.AboutReplication || errclass.Reason(cause) == repair.ReasonPrivilege
 }
 
 // causedByLock reports whether a problem may be nothing but a check that waited for a locked table.

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -88,8 +89,8 @@ func (s selection) eachTable(do func(*sourceTable, dbstate.RowSelection) error) 
 			continue
 		}
 		err := do(t, dbstate.RowSelection{Where: condition})
-		if replication.ClassOf(err) == replication.Human && errors.As(err, new(*pgconn.PgError)) {
-			return replication.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
+		if errclass.Of(err) == errclass.Human && errors.As(err, new(*pgconn.PgError)) {
+			return errclass.Configuration.Problem("condition", "%w; check the condition and -snapshot.order.by", err)
 		}
 		if err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -80,7 +80,7 @@ func findTimeColumn(rel *schema.Relation, named string) (string, error) {
 		}
 	}
 	if named != "" {
-		return "", replication.Configuration.Problem(repair.ReasonTableColumns, "verify.time.column: table %s has no timestamptz column %q", rel, named)
+		return "", errclass.Configuration.Problem(repair.ReasonTableColumns, "verify.time.column: table %s has no timestamptz column %q", rel, named)
 	}
 	return "", nil
 }

@@ -10,11 +10,11 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -105,7 +105,7 @@ func (s *Source) sampleBacklog(ctx context.Context) error {
 		if err != nil && (s.conn.IsClosed() || !errors.As(err, new(*pgconn.PgError))) {
 			return fmt.Errorf("read the highest position of %s: %w", o, err)
 		}
-		expected := pgsession.IsLockTimeout(err) || replication.Reason(pinnedsql.Classify(err)) == pinnedsql.ReasonChanged
+		expected := pgsession.IsLockTimeout(err) || errclass.Reason(pinnedsql.Classify(err)) == pinnedsql.ReasonChanged
 		if err != nil && !expected && o.ageLog.Allow(time.Now()) {
 			s.cfg.Log.Warn().Err(err).Stringer("table", o).Msg("cannot measure the age of the waiting events")
 		}

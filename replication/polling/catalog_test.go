@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -50,7 +50,7 @@ func TestCheckRefuses(t *testing.T) {
 			if tt.says == "" && err == nil {
 				return
 			}
-			if err == nil || tt.says == "" || !strings.Contains(err.Error(), tt.says) || replication.ClassOf(err) != replication.Configuration {
+			if err == nil || tt.says == "" || !strings.Contains(err.Error(), tt.says) || errclass.Of(err) != errclass.Configuration {
 				t.Errorf("got %v, want an error of the configuration with %q", err, tt.says)
 			}
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -36,7 +37,7 @@ func TestRowsAreReadWithCurrentDefinition(t *testing.T) {
 	h.want(t, "tenant 25 x")
 
 	db.Exec(t, `ALTER TABLE outbox RENAME TO old; CREATE TABLE outbox (LIKE old INCLUDING ALL);`+insertSQL("", 10))
-	if <-r.done; replication.Reason(r.err) != "table_changed" || len(h.rows) > 0 {
+	if <-r.done; errclass.Reason(r.err) != "table_changed" || len(h.rows) > 0 {
 		t.Errorf("%d rows of another table were read with this one's progress; error: %v", len(h.rows), r.err)
 	}
 }

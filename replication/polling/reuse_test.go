@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
@@ -21,7 +22,7 @@ func followRepair(t *testing.T, db *pgtest.DB) {
 	t.Helper()
 	err := check(t, config(t, db.DSN, "a"))
 	repair, ok := errors.AsType[*replication.Remedy](err)
-	if !ok || replication.ClassOf(err) != replication.Configuration {
+	if !ok || errclass.Of(err) != errclass.Configuration {
 		t.Fatalf("the check returned %v, want a configuration error with a repair", err)
 	}
 	for _, sql := range repair.SQL {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
@@ -218,7 +218,7 @@ func (s *Source) forgetDropped(ctx context.Context) error {
 
 // unlessDropped returns the error of a table's work, or nil if the table was dropped under it.
 func (s *Source) unlessDropped(ctx context.Context, o *outbox, err error) error {
-	if err == nil || s.sendFailed || replication.Reason(err) != pinnedsql.ReasonChanged {
+	if err == nil || s.sendFailed || errclass.Reason(err) != pinnedsql.ReasonChanged {
 		return err
 	}
 	if s.forgetDropped(ctx) != nil || !o.dropped {

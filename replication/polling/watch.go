@@ -8,13 +8,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Sample is how the tables are at one moment, as anybody sees them who may read them:
@@ -72,7 +72,7 @@ func sample(ctx context.Context, c *progress.Config, conn *pgsession.Persistent,
 		s = Sample{At: began}
 		err := s.fill(ctx, c, conn)
 		readOnly = pgsession.ReadOnlyByDefault(conn.PgConn())
-		if _, misconfigured := errors.AsType[*replication.Problem](err); misconfigured {
+		if _, misconfigured := errors.AsType[*errclass.Problem](err); misconfigured {
 			s.Setup, err = err, nil
 		}
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -74,7 +75,7 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	j := &judge{cfg: cfg, Facts: f, memory: m}
 	j.server()
 	if err := j.shardSlots.Refusal(); err != nil {
-		j.note("slot", true, replication.Human.Problem(dbstate.ReasonShardSlots, "%w", err))
+		j.note("slot", true, errclass.Human.Problem(dbstate.ReasonShardSlots, "%w", err))
 	}
 	j.publication()
 	j.tables()
@@ -82,7 +83,7 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	for _, p := range j.problems {
 		switch {
 		case !p.Blocks:
-		case replication.ClassOf(p.Err) == replication.Transient:
+		case errclass.Of(p.Err) == errclass.Transient:
 			return Decision{Step: Wait, Err: p.Err, Problems: j.problems}
 		default:
 			return Decision{Step: Refuse, Err: p.Err, Problems: j.problems}
@@ -110,7 +111,7 @@ func (j *judge) note(about string, blocks bool, err error) {
 const spare = 4
 
 func (j *judge) moreSenders() error {
-	if replication.Reason(j.Refused) != repair.ReasonTooManyConnections {
+	if errclass.Reason(j.Refused) != repair.ReasonTooManyConnections {
 		return j.Refused
 	}
 	procedure := raiseLimit(j.Refused, "max_wal_senders", j.Senders.Most+1+spare)
@@ -149,7 +150,7 @@ func (j *judge) slot() {
 
 func (j *judge) repeatSnapshot() error {
 	procedure := repair.Procedure{
-		Cause: replication.Configuration.Problem("snapshot_unfinished",
+		Cause: errclass.Configuration.Problem("snapshot_unfinished",
 			"the snapshot for replication slot %q was not finished, so its remaining rows may be missing in Kafka", j.cfg.Slot),
 		Steps: []repair.Step{
 			repair.StartOnce("To repeat the snapshot, which sends its rows again", repair.With("snapshot.mode", "initial")),
@@ -164,7 +165,7 @@ func (j *judge) repeatSnapshot() error {
 func (j *judge) fitsSlot() error {
 	err := SlotFits(j.Slot, j.cfg.Slot, j.Database)
 	if err == nil && j.Slot.TwoPhase {
-		err = replication.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with %s",
+		err = errclass.Configuration.Problem("slot_two_phase", "replication slot %q was created with two_phase, which is not supported; choose another with %s",
 			j.cfg.Slot, repair.Option("slot.name"))
 	}
 	return err
@@ -221,7 +222,7 @@ func (j *judge) mayMakeSlot() error {
 	if j.Slots.Used+need <= j.Slots.Most {
 		return nil
 	}
-	full := replication.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need)
+	full := errclass.Configuration.Problem("no_free_slot", "%d of %d replication slots are in use, and %d more are needed", j.Slots.Used, j.Slots.Most, need)
 	return raiseLimit(full, "max_replication_slots", j.Slots.Used+need+spare, "Drop a slot only if its owner confirms that it is unused; otherwise raise the limit").Problem()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -124,7 +125,7 @@ func version(v string) change { return func(w *world) { w.Version = v } }
 
 func refused(code string) change {
 	return func(w *world) {
-		w.Refused = &replication.Problem{Class: replication.Configuration, Reason: code, Err: errors.New(code)}
+		w.Refused = &errclass.Problem{Class: errclass.Configuration, Reason: code, Err: errors.New(code)}
 	}
 }
 
@@ -150,7 +151,7 @@ var cases = []struct {
 	{"a role that may not replicate", refused("privilege"), "refuse privilege"},
 	{"a password that only one connection takes", all(refused("auth"), had), "refuse auth"},
 	{"no free walsender", func(w *world) {
-		w.Refused = &replication.Problem{Reason: "too_many_connections", Err: errors.New("too many")}
+		w.Refused = &errclass.Problem{Reason: "too_many_connections", Err: errors.New("too many")}
 	}, "wait too_many_connections"},
 
 	// The first start.
@@ -331,12 +332,12 @@ func plan(steps []Step, d Decision) string {
 	}
 	switch {
 	case d.Err != nil:
-		words = append(words, replication.Reason(d.Err))
+		words = append(words, errclass.Reason(d.Err))
 	case d.Step == Wait:
 		words = append(words, "for", fmt.Sprint(d.Holder.PID))
 	}
 	for _, p := range d.Problems {
-		if reason := replication.Reason(p.Err); !p.Blocks && !slices.Contains(told, reason) {
+		if reason := errclass.Reason(p.Err); !p.Blocks && !slices.Contains(told, reason) {
 			told = append(told, reason)
 		}
 	}

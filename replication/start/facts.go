@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -161,7 +162,7 @@ func created(s *dbstate.Slot) bool { return s != nil && s.ConfirmedFlushLSN != 0
 // SlotFits refuses a slot from which no relay of this database can have read.
 func SlotFits(s *dbstate.Slot, name, database string) error {
 	if reason, err := s.Mismatch(name, database); err != nil {
-		return replication.Configuration.Problem(reason, "%w", err)
+		return errclass.Configuration.Problem(reason, "%w", err)
 	}
 	return nil
 }

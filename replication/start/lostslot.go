@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const lostSlotGuide = "docs/recovery.md#without-recovery"
@@ -34,7 +34,7 @@ func (j *judge) lostSlot(reason, format string, args ...any) error {
 	if j.cfg.Tables.None {
 		risk = "Until the relay streams again, each new message is lost"
 	}
-	return j.sendAgain(replication.Human.Problem(reason, format, args...), risk).Problem()
+	return j.sendAgain(errclass.Human.Problem(reason, format, args...), risk).Problem()
 }
 
 // sendAgain returns the steps of a manual recovery. It resends the whole table and leaves a time bound to the manual,
@@ -101,7 +101,7 @@ func (j *judge) emitAgain() []repair.Step {
 // slotWithoutPosition reports a slot whose creation was not completed. No snapshot mode replaces such a slot.
 func (j *judge) slotWithoutPosition() error {
 	return &repair.Procedure{
-		Cause: replication.Human.Problem("slot_position", "replication slot %q has no confirmed position, so it cannot be read", j.cfg.Slot),
+		Cause: errclass.Human.Problem("slot_position", "replication slot %q has no confirmed position, so it cannot be read", j.cfg.Slot),
 		Steps: []repair.Step{
 			repair.Do(repair.StopWALWriters),
 			repair.Run("To drop the slot if it still has no position", "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = "+

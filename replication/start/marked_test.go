@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -15,7 +15,7 @@ func TestRestoredOutboxIsNoFirstStart(t *testing.T) {
 	cfg := config(t, db)
 	db.Exec(t, twoRows+"; COMMENT ON TABLE outbox IS "+pgsession.Literal(dbstate.Mark(cfg.Slot)))
 	_, err := open(t, cfg)
-	wantProblem(t, err, replication.Human, "slot_missing", "events may be missing")
+	wantProblem(t, err, errclass.Human, "slot_missing", "events may be missing")
 
 	db.Exec(t, "DELETE FROM outbox") // as after a dump of only the schema
 	mustOpen(t, cfg)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -17,7 +18,7 @@ func incidents() map[string]change {
 	noWalsender := func(limit int) change {
 		return func(w *world) {
 			w.Senders = Usage{Used: limit, Most: limit}
-			w.Refused = replication.Transient.Problem(repair.ReasonTooManyConnections, "number of requested standby connections exceeds max_wal_senders (currently %d)", limit)
+			w.Refused = errclass.Transient.Problem(repair.ReasonTooManyConnections, "number of requested standby connections exceeds max_wal_senders (currently %d)", limit)
 		}
 	}
 	return map[string]change{

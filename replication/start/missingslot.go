@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // readPeers reads what the advice for a missing slot depends on.
@@ -35,12 +35,12 @@ func (j *judge) missingSlot() error {
 	case j.memory.HadSlot || j.peers.HasRun() || j.record.Limit != 0 || j.commentIs(j.cfg, ""):
 		return j.lostSlot(reason, "%s: it was dropped, or lost in a failover or restore, and events may be missing in Kafka", missing)
 	case j.peers.HasOthers() && !j.peers.IsSetUp():
-		return replication.Human.Problem(reason, "%w", j.peers.Explain(missing, progress.OwnPublicationAdvice()))
+		return errclass.Human.Problem(reason, "%w", j.peers.Explain(missing, progress.OwnPublicationAdvice()))
 	case j.peers.MayBeRenamed():
-		return replication.Human.Problem(reason, "%w", j.peers.ExplainWith(missing, j.firstStartAdvice))
+		return errclass.Human.Problem(reason, "%w", j.peers.ExplainWith(missing, j.firstStartAdvice))
 	}
 	procedure := j.sendAgain(
-		replication.Human.Problem(reason, "%s. If it was dropped, or lost in a failover or restore, events may be missing in Kafka", missing),
+		errclass.Human.Problem(reason, "%s. If it was dropped, or lost in a failover or restore, events may be missing in Kafka", missing),
 		"If the events were read through another slot, name that one in "+repair.Option("slot.name")+" instead of these steps")
 	if j.cfg.Tables.None {
 		procedure.Details = append(procedure.Details, "If this is the first start, the same steps apply")

@@ -5,8 +5,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func (j *judge) defaultPublication() {
@@ -36,7 +36,7 @@ func (j *judge) marker() {
 		ahead = j.cfg.Slot
 	}
 	j.note("slot", true, &repair.Procedure{
-		Cause:   replication.Configuration.Problem("snapshot_unfinished", problem, name),
+		Cause:   errclass.Configuration.Problem("snapshot_unfinished", problem, name),
 		Details: []string{rename + ", as the link describes", "Only if a snapshot of this relay was interrupted, follow these steps"},
 		Steps: []repair.Step{
 			repair.Run(fmt.Sprintf("To drop slot %q, whose events the other one has too", ahead), "SELECT pg_drop_replication_slot("+pgsession.Literal(ahead)+")"),

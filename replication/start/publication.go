@@ -10,8 +10,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
@@ -48,7 +48,7 @@ func (j *judge) publication() {
 		j.note("publication", true, j.mayPublish())
 		j.defaultPublication()
 		if j.memory.HadSlot {
-			j.note("publication", false, replication.Configuration.Problem("no_publication", "publication %q no longer exists", name))
+			j.note("publication", false, errclass.Configuration.Problem("no_publication", "publication %q no longer exists", name))
 		}
 	case !p.Inserts: // rows of before may wait in the slot
 		j.note("publication", !j.memory.HadSlot, NoInserts(name))
@@ -143,5 +143,5 @@ func configured(reason string, err error, sql ...string) error {
 
 // configuredOrSetup is configured for SQL that a step of -setup executes too.
 func configuredOrSetup(step repair.SetupStep, reason string, err error, sql ...string) error {
-	return &replication.Problem{Class: replication.Configuration, Reason: reason, Err: repair.SQLOrSetup(step, err, sql...)}
+	return &errclass.Problem{Class: errclass.Configuration, Reason: reason, Err: repair.SQLOrSetup(step, err, sql...)}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // readRecord must follow the reading of the slot. A failed query must not count as an empty record, which would
@@ -29,7 +28,7 @@ func (s *Session) readRecord(ctx context.Context, f *Facts) (err error) {
 	case f.Slot == nil:
 		return s.readPeers(ctx, f)
 	}
-	return s.cfg.store().ReadFailover(ctx, s.sql, &f.record, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(s.history))
+	return s.cfg.store().ReadFailover(ctx, s.sql, &f.record, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), s.history.History())
 }
 
 // noteUnchecked remembers the position from which a stream begins while the record is locked. Later sessions trust what

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // A slot manager such as Patroni recreates slots, and drops those that it does not know. So the
@@ -36,7 +36,7 @@ func (j *judge) beyondLimit() bool {
 	if j.memory.confirmed(j.Facts, at) {
 		at = j.memory.unchecked
 	}
-	return at != 0 && j.record.Writable && j.History.SystemID != "" && j.record.Exceeded(at, progress.HistoryOf(j.History))
+	return at != 0 && j.record.Writable && j.History.SystemID != "" && j.record.Exceeded(at, j.History.History())
 }
 
 // keepsMovedSlot reports that a snapshot must send the rows that the slot has skipped, and the slot then its own events.
@@ -46,7 +46,7 @@ func (j *judge) keepsMovedSlot() bool {
 }
 
 func (j *judge) replacedSlot() error {
-	cause := replication.Human.Problem(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
+	cause := errclass.Human.Problem(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
 		"another program recreated, advanced or read the slot, so events may be missing in Kafka",
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
 	procedure := j.sendAgain(cause, "Only if Debezium or an older release of the relay has delivered those events, "+
@@ -156,7 +156,7 @@ func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
 	if !created && !s.cfg.resends() && !s.judge(f).keepsMovedSlot() {
 		return nil
 	}
-	err := s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), progress.HistoryOf(f.History))
+	err := s.cfg.store().AcceptSlot(ctx, s.sql, pglogrepl.LSN(f.Slot.ConfirmedFlushLSN), f.History.History())
 	if err == nil {
 		s.memory.unchecked = 0 // after a server crash, it can be beyond the accepted position
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // replaces reports that the slot, or the marker of a missing one, is to be dropped. It predicts what package slotguard
@@ -57,8 +57,8 @@ func (s *Session) dropMarker(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	if left.Conflict != nil {
-		return replication.Configuration.Problem("snapshot_unfinished", "cannot drop the snapshot's marker: %w", left.Conflict)
+		return errclass.Configuration.Problem("snapshot_unfinished", "cannot drop the snapshot's marker: %w", left.Conflict)
 	}
-	return replication.Transient.Problem(repair.ReasonSlotLost,
+	return errclass.Transient.Problem(repair.ReasonSlotLost,
 		"replication slot %q was lost or moved during the snapshot, which stays unfinished; slot %q keeps the events in between", s.cfg.Slot, marker)
 }

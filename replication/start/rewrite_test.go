@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -44,7 +44,7 @@ func TestSnapshotIsRepeatedAfterRewrite(t *testing.T) {
 	session, err := start.Open(within(t), cfg, memory, migrator{newEvents(), func() { db.Exec(t, rewrite) }})
 	if err == nil {
 		t.Cleanup(session.Close)
-	} else if replication.ClassOf(err) == replication.Transient {
+	} else if errclass.Of(err) == errclass.Transient {
 		session, err = openAgain(t, cfg, memory)
 	}
 	if err != nil || session.Snapshot == nil {

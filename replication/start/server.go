@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 const (
@@ -24,17 +24,17 @@ func (f *Facts) KeepsCopies() bool { return f.Major() >= failoverMajor }
 func (j *judge) server() {
 	major := j.Major()
 	if major < oldestMajor {
-		j.note("version", true, replication.Configuration.Problem("unsupported", "the server is PostgreSQL %s; %d and later are supported", j.Version, oldestMajor))
+		j.note("version", true, errclass.Configuration.Problem("unsupported", "the server is PostgreSQL %s; %d and later are supported", j.Version, oldestMajor))
 	}
 	if j.cfg.Failover && !j.KeepsCopies() {
-		j.note("version", false, replication.Configuration.Problem("unsupported", "slot.failover has no effect: PostgreSQL %s has no failover slots; they require version %d or later", j.Version, failoverMajor))
+		j.note("version", false, errclass.Configuration.Problem("unsupported", "slot.failover has no effect: PostgreSQL %s has no failover slots; they require version %d or later", j.Version, failoverMajor))
 	}
 	switch {
 	case !j.Standby:
 	case major < standbyMajor:
-		j.note("standby", true, replication.Configuration.Problem(repair.ReasonStandby, "target_session_attrs selects a standby, but PostgreSQL %s does not support logical decoding on standbys; use the primary, or version %d or later", j.Version, standbyMajor))
+		j.note("standby", true, errclass.Configuration.Problem(repair.ReasonStandby, "target_session_attrs selects a standby, but PostgreSQL %s does not support logical decoding on standbys; use the primary, or version %d or later", j.Version, standbyMajor))
 	case j.Slot != nil && j.Slot.Synced:
-		j.note("standby", true, replication.Transient.Problem(repair.ReasonStandby, "replication slot %q is synchronized from the primary and cannot be read before a promotion", j.cfg.Slot))
+		j.note("standby", true, errclass.Transient.Problem(repair.ReasonStandby, "replication slot %q is synchronized from the primary and cannot be read before a promotion", j.cfg.Slot))
 	}
 	j.note("replication", true, j.moreSenders())
 	j.note("wal_level", true, j.checkWALLevel())
@@ -53,10 +53,10 @@ func (f *Facts) checkWALLevel() error {
 	if level == "logical" || onDemand && level == "replica" && !f.Standby {
 		return nil
 	}
-	cause := replication.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level)
+	cause := errclass.Configuration.Problem("object_state", "wal_level is %s; logical decoding needs logical", level)
 	restart := restartServer
 	if onDemand && f.Standby {
-		cause = replication.Configuration.Problem("object_state", "effective_wal_level is %s, and a standby cannot raise it; change it on the primary", level)
+		cause = errclass.Configuration.Problem("object_state", "effective_wal_level is %s, and a standby cannot raise it; change it on the primary", level)
 		restart = "Restart the primary, which disconnects all of its clients"
 	}
 	procedure := repair.Procedure{

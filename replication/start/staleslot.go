@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pglogrepl"
-
-	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // A former primary keeps its slot, and a copy of a data directory has one too. Nobody reads such a slot, so once its server
@@ -18,7 +16,7 @@ import (
 // deliveredUntil returns the position up to which a relay has delivered the slot's events from another server, or 0.
 // It needs slot recovery: without that, the slot may have the only copy of an event, and nothing would notice a skipped row.
 func (s *Session) deliveredUntil(ctx context.Context, f *Facts) pglogrepl.LSN {
-	timeline, promoted := f.record.EarlierTimeline(progress.HistoryOf(f.History))
+	timeline, promoted := f.record.EarlierTimeline(f.History.History())
 	if !s.judge(f).recovers() || !promoted {
 		return 0
 	}

@@ -53,7 +53,7 @@ func newStaleSlot(t *testing.T) *staleSlot {
 	db.Exec(t, outboxTable+`; CREATE TABLE tenant (LIKE outbox); CREATE PUBLICATION outbox FOR TABLE outbox, tenant`)
 	db.Exec(t, progress.CreateSQL(progress.DefaultProgress))
 	p.slotAt = scan[pglogrepl.LSN](t, db, `SELECT lsn::text FROM pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
-	owner := progress.StreamOwner("relay", progress.History{SystemID: scan[string](t, db, `SELECT system_identifier::text FROM pg_control_system()`), Timeline: 1})
+	owner := progress.StreamOwner("relay", dbstate.History{SystemID: scan[string](t, db, `SELECT system_identifier::text FROM pg_control_system()`), Timeline: 1})
 	db.Exec(t, `INSERT INTO outbox_relay (name, outbox, mode, fresh, owner, start_position, checkpoint_at, filter_until, state)
 		SELECT current_database(), outbox, 'replication', false, $1, 0, now(), pg_current_wal_insert_lsn(), jsonb_build_object('table', repeat('x', 200))
 		FROM unnest('{outbox, tenant}'::regclass[]) outbox`, owner)

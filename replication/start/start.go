@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -385,7 +386,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 	from.Confirmed = max(from.Confirmed, delivered)
 	if err := s.link.Start(ctx, from.Confirmed); err != nil {
 		s.closeLink() // a failed START leaves the connection in an unclear state
-		if replication.Reason(err) == repair.ReasonSlotActive {
+		if errclass.Reason(err) == repair.ReasonSlotActive {
 			err = nil
 		}
 		return false, err
@@ -397,7 +398,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 		return true, d.Err
 	}
 	if f.Slot == nil || f.Slot.Active && f.Slot.ActivePID != f.Self { // one that met an error at once is free again
-		return true, replication.Transient.Problem("two_servers", "the SQL and replication connections reached different servers: they disagree about slot %q; use an address that always leads to the primary", s.cfg.Slot)
+		return true, errclass.Transient.Problem("two_servers", "the SQL and replication connections reached different servers: they disagree about slot %q; use an address that always leads to the primary", s.cfg.Slot)
 	}
 	if s.judge(f).snapshotDue() { // streaming would overwrite the evidence that the slot was moved just now
 		s.closeLink()
@@ -420,7 +421,7 @@ func (s *Session) stream(ctx context.Context, f *Facts) (done bool, err error) {
 // another in its place, the slot decides where to start.
 func (s *Session) prove(ctx context.Context, f *Facts) (err error) {
 	s.memory.Proven, err = s.link.Has(ctx, s.memory.Position.Last)
-	if replication.Reason(err) == repair.ReasonSlotActive {
+	if errclass.Reason(err) == repair.ReasonSlotActive {
 		err = nil // another relay was faster; the proof is repeated once the slot is free
 	} else if err == nil && !s.memory.Proven {
 		s.report.HistoryChanged(s.memory.Position, f.History)

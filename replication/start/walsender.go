@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -35,7 +36,7 @@ func (s *Session) closeLink() {
 }
 
 func (s *Session) lacksWalsender() bool {
-	return replication.Reason(s.refused) == repair.ReasonTooManyConnections
+	return errclass.Reason(s.refused) == repair.ReasonTooManyConnections
 }
 
 // mayRetryLink reports whether the last refusal may only be due to a rush for the walsenders. If so, it has backed off.

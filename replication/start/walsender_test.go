@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
@@ -212,7 +213,7 @@ func TestStandbyProvesAtItsStartThatItMayReplicate(t *testing.T) {
 	db.Exec(t, `CREATE ROLE `+role+` LOGIN`)
 	cfg.Connect = func() (*pgx.ConnConfig, error) { return pgx.ParseConfig(db.DSN + "&user=" + role) }
 	_, err := open(t, cfg)
-	wantProblem(t, err, replication.Configuration, repair.ReasonPrivilege, "REPLICATION")
+	wantProblem(t, err, errclass.Configuration, repair.ReasonPrivilege, "REPLICATION")
 }
 
 func withOneWalsender(t *testing.T) *pgserver.Server {
@@ -254,7 +255,7 @@ func TestOnlyARelayThatHasReplicatedBeforeStandsByWithoutAFreeWalsender(t *testi
 	returning, newcomer := (&candidate{memory: former.memory}).start(t, cfg), new(candidate).start(t, cfg)
 	returning.awaitWaitingFor(t, leader)
 	<-newcomer.done
-	wantProblem(t, newcomer.err, replication.Transient, repair.ReasonTooManyConnections, "idle walsenders")
+	wantProblem(t, newcomer.err, errclass.Transient, repair.ReasonTooManyConnections, "idle walsenders")
 	leader.Close()
 	returning.mustLead(t)
 }
@@ -274,7 +275,7 @@ func TestTakeoverWithoutAFreeWalsenderIsReported(t *testing.T) {
 	relay := (&candidate{gate: func(context.Context) bool { return takeWalsender() == nil }}).start(t, cfg)
 	<-relay.done
 	backup.Close()
-	wantProblem(t, relay.err, replication.Transient, repair.ReasonTooManyConnections, "idle walsenders")
+	wantProblem(t, relay.err, errclass.Transient, repair.ReasonTooManyConnections, "idle walsenders")
 }
 
 // The SQL connection stays, as one to a pooler can, while the replication connections reach first one server and then another.

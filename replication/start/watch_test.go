@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -83,5 +83,5 @@ func TestWatchReusesPlansAndSeesChanges(t *testing.T) {
 	if diff := cmp.Diff(samples[0].Facts.Tables, samples[2].Facts.Tables, cmpopts.IgnoreUnexported(start.Table{}, dbstate.Layout{})); diff != "" || samples[2].Tables != nil {
 		t.Errorf("prepared queries report the problem %v, and these differences:\n%s", samples[2].Tables, diff)
 	}
-	wantProblem(t, samples[3].Tables, replication.Configuration, "publication_shape", "public.child")
+	wantProblem(t, samples[3].Tables, errclass.Configuration, "publication_shape", "public.child")
 }

@@ -1,6 +1,6 @@
 package repair
 
-// These results of replication.Reason decide what the program does next, so a misspelling must not compile.
+// These results of errclass.Reason decide what the program does next, so a misspelling must not compile.
 // They are also released values of metric labels, and must not change. Reasons that are only labels have no constant.
 const (
 	// The connection or the login.

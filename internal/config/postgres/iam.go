@@ -14,7 +14,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // The values of database.auth.
@@ -43,9 +43,9 @@ func (d *Database) signIAMToken(ctx context.Context, config *pgconn.Config, conn
 	if err == nil {
 		return conn, nil
 	}
-	class := replication.Refused
+	class := errclass.Refused
 	if awsauth.IsTransient(err) {
-		class = replication.Transient
+		class = errclass.Transient
 	}
 	return conn, class.Problem(repair.ReasonAuth, "sign an RDS IAM token: %w", err) // pgx closes conn
 }

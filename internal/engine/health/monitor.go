@@ -6,7 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
@@ -41,7 +41,7 @@ func (s *Session) enter(phase Phase) {
 }
 
 func (s *Session) recordError(err error) {
-	s.LastError, s.LastReason, s.LastErrorAt = err.Error(), replication.Reason(err), time.Now()
+	s.LastError, s.LastReason, s.LastErrorAt = err.Error(), errclass.Reason(err), time.Now()
 }
 
 // Enter records a new phase.
@@ -76,7 +76,7 @@ func (m *Monitor) SendsUntil(stopped <-chan struct{}) {
 
 // Failed records a session failure that will be retried.
 func (m *Monitor) Failed(err error) {
-	m.metrics.reconnects.WithLabelValues(replication.Reason(err)).Inc()
+	m.metrics.reconnects.WithLabelValues(errclass.Reason(err)).Inc()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.session.enter(PhaseBackingOff)

@@ -15,9 +15,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
@@ -108,7 +108,7 @@ func (s *Service) runQueries(ctx context.Context) {
 			failures.Recovered()
 		} else if ctx.Err() == nil {
 			s.Metrics.queryFailures.Inc()
-			failures.Failed(err, func(e *zerolog.Event) { e.Str("reason", replication.Reason(err)) })
+			failures.Failed(err, func(e *zerolog.Event) { e.Str("reason", errclass.Reason(err)) })
 		}
 		if conn != nil && (err != nil || conn.PgConn().TxStatus() != 'I') { // An open transaction would hold back vacuum.
 			disconnect()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -42,7 +42,7 @@ func (h *Handler) handleUnlistedRow(t *table) error {
 	// A relay with only messages stops for no table but those that it has relayed before. The catalog knows them from the start.
 	onlyMessages := h.cfg.Tables.None
 	if h.cfg.Errors.Unlisted == UnlistedFail && !onlyMessages {
-		return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "published table %s has new rows and the columns of an outbox, "+
+		return Fatal(errclass.Configuration.Problem(repair.ReasonTableUnnamed, "published table %s has new rows and the columns of an outbox, "+
 			"and table.unnamed.handling.mode is fail; add the table to table.include.list, or set the mode to warn to ignore it", t.rel))
 	}
 	row := unlistedRow{rel: t.rel, arrived: time.Now(), mode: h.cfg.Errors.Unlisted, onlyMessages: onlyMessages}
@@ -72,7 +72,7 @@ func (h *Handler) pauseAt(row unlistedRow) error {
 			return nil
 		}
 		if problem != nil && current && (row.mode == UnlistedAuto || row.mode == UnlistedFail) {
-			return Fatal(replication.Configuration.Problem(repair.ReasonTableUnnamed, "%w", problem))
+			return Fatal(errclass.Configuration.Problem(repair.ReasonTableUnnamed, "%w", problem))
 		}
 		if problem != nil && problem.Error() != logged {
 			logged = problem.Error()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
@@ -139,7 +139,7 @@ func TestUnexpandedPayload(t *testing.T) {
 			run.streaming(t)
 			r.db.Exec(t, `INSERT INTO outbox VALUES ('7', 'all', 'k', 'T', 'no JSON')`)
 			if fail {
-				wantProblem(t, run.wait(t), replication.Human, "expand.json.failure is fail")
+				wantProblem(t, run.wait(t), errclass.Human, "expand.json.failure is fail")
 				return
 			}
 			r.records(t, r.topic, 1)

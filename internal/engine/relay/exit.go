@@ -7,8 +7,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
@@ -22,13 +22,13 @@ func classify(err error) error {
 	config, isConfig := errors.AsType[*kafka.ConfigError](err)
 	switch {
 	case isConfig && config.Refused:
-		return replication.Refused.Problem("kafka", "%w", err)
+		return errclass.Refused.Problem("kafka", "%w", err)
 	case isConfig:
-		return replication.Configuration.Problem("kafka", "%w", err)
+		return errclass.Configuration.Problem("kafka", "%w", err)
 	case errors.As(err, new(*registry.DeniedError)):
-		return replication.Refused.Problem("schema_registry", "%w", err)
+		return errclass.Refused.Problem("schema_registry", "%w", err)
 	case errors.As(err, new(*registry.RefusedError)):
-		return replication.Human.Problem("record", "%w", err)
+		return errclass.Human.Problem("record", "%w", err)
 	}
 	return err
 }
@@ -37,15 +37,15 @@ func classify(err error) error {
 // error that needs an operator is permanent. Once the configuration has worked, only
 // missing events and an unsendable event are: a rejected password may be in rotation.
 func isPermanent(err error, established bool) bool {
-	switch class := replication.ClassOf(err); {
+	switch class := errclass.Of(err); {
 	case errors.Is(err, pipeline.ErrStoppedWhilePaused):
 		return false
 	case pipeline.IsFatal(err):
 		return true
 	case established:
-		return class == replication.Human && errors.As(err, new(*replication.Problem))
+		return class == errclass.Human && errors.As(err, new(*errclass.Problem))
 	default:
-		return class != replication.Transient
+		return class != errclass.Transient
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/router/registry"
 )
@@ -34,11 +34,11 @@ func TestWhatEndsARelay(t *testing.T) {
 		{"unknown authority", x509.UnknownAuthorityError{}, daemon.Restart, never},
 		{"missing database", &pgconn.PgError{Code: "3D000"}, daemon.Config, never},
 		{"missing right", &pgconn.PgError{Code: "42501"}, daemon.Config, never},
-		{"lost slot", replication.Human.Problem("slot_lost", "%w", errors.New("lost")), daemon.Human, daemon.Human},
+		{"lost slot", errclass.Human.Problem("slot_lost", "%w", errors.New("lost")), daemon.Human, daemon.Human},
 		{"wrong password of a broker", producerError(pipeline.Origin{}, login), daemon.Restart, daemon.Restart}, // the producer tells it only of brokers that never let it in
 		{"missing right on a topic", producerError(pipeline.Origin{}, &kafka.ConfigError{Err: errors.New("TOPIC_AUTHORIZATION_FAILED")}), daemon.Config, daemon.Config},
-		{"wrong password of the schema registry", replication.Refused.Problem("schema_registry", "%w", &registry.DeniedError{Err: errors.New("401")}), daemon.Restart, never},
-		{"event that cannot be sent", pipeline.Fatal(replication.Human.Problem("row", "no topic")), daemon.Human, daemon.Human},
+		{"wrong password of the schema registry", errclass.Refused.Problem("schema_registry", "%w", &registry.DeniedError{Err: errors.New("401")}), daemon.Restart, never},
+		{"event that cannot be sent", pipeline.Fatal(errclass.Human.Problem("row", "no topic")), daemon.Human, daemon.Human},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

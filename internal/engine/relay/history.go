@@ -13,10 +13,10 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 var (
@@ -88,7 +88,7 @@ func (h *history) sessionEnded(kind source.Kind, result sessionResult, err error
 	h.undelivered = max(h.undelivered-result.acked, result.unacked)
 	h.unrecorded = (h.unrecorded || result.acked > 0) && !result.recorded
 	// A snapshot can open and still fail on its configuration, such as snapshot.where.
-	readRows := result.acked+result.unacked > 0 && replication.ClassOf(err) == replication.Transient
+	readRows := result.acked+result.unacked > 0 && errclass.Of(err) == errclass.Transient
 	h.established = h.established || kind != source.KindSnapshot || readRows
 }
 
@@ -104,7 +104,7 @@ func (h *history) shutdownError(last error) error {
 // nextDelay counts a failure and returns the time until the next attempt.
 func (h *history) nextDelay(err error) time.Duration {
 	policy := sessionBackoff
-	if !h.opened && replication.ClassOf(err) == replication.Transient {
+	if !h.opened && errclass.Of(err) == errclass.Transient {
 		policy = connectBackoff
 	}
 	h.opened, h.standbySince = false, time.Time{}
@@ -125,7 +125,7 @@ func (h *history) failureLog(err error) *logging.Repeated {
 // backOff reports a failure, and waits until the next attempt is due or ctx is done.
 func (h *history) backOff(ctx context.Context, err error) {
 	h.monitor.Failed(err)
-	reason, delay := replication.Reason(err), h.nextDelay(err)
+	reason, delay := errclass.Reason(err), h.nextDelay(err)
 	h.failureLog(err).FailedBy(reason, err, func(e *zerolog.Event) {
 		e.Str("reason", reason).Stringer("backoff", delay.Round(time.Millisecond))
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
@@ -94,7 +95,7 @@ func TestMessageThatCannotBeSent(t *testing.T) {
 			run.streaming(t)
 			r.db.Exec(t, fmt.Sprintf(`DO $$ BEGIN PERFORM pg_logical_emit_message(%t, 'outbox', 'geheim'); COMMIT; PERFORM pg_logical_emit_message(false, 'outbox', '%s'); END $$`, transactional, eventText(1)))
 			err := run.wait(t)
-			wantProblem(t, err, replication.Human, "content is not a JSON object")
+			wantProblem(t, err, errclass.Human, "content is not a JSON object")
 			if err == nil || strings.Contains(err.Error(), "geheim") {
 				t.Fatalf("the message's content is in the error: %v", err)
 			}

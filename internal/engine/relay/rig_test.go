@@ -19,6 +19,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
@@ -290,9 +291,9 @@ func rowID(n int) string {
 	return string(id)
 }
 
-func wantProblem(t *testing.T, err error, class replication.Class, text string) {
+func wantProblem(t *testing.T, err error, class errclass.Class, text string) {
 	t.Helper()
-	var problem *replication.Problem
+	var problem *errclass.Problem
 	if !errors.As(err, &problem) || problem.Class != class || !strings.Contains(err.Error(), text) {
 		t.Errorf("got %v, want class %d and %q", err, class, text)
 	}

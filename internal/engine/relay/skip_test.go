@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/pipeline"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
@@ -28,7 +28,7 @@ func TestSkipAsTheStopSays(t *testing.T) {
 	run.streaming(t)
 	r.db.Exec(t, `INSERT INTO outbox VALUES ('1', 'all', 'k', 'T', 'a'), ('2''$(echo run)', NULL, 'k', 'T', 'b'), ('3', 'all', 'k', 'T', 'c')`)
 	err := run.wait(t)
-	wantProblem(t, err, replication.Human, "row 2 of transaction")
+	wantProblem(t, err, errclass.Human, "row 2 of transaction")
 	words := wayOut(t, err)
 	r.relay.Errors.Skip.Place, err = pipeline.ParsePlace(words[1])
 	if err != nil {
@@ -67,7 +67,7 @@ func TestSkipBeforeAnUnroutableRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	run = r.start(t)
-	wantProblem(t, run.wait(t), replication.Human, "row 2 of transaction")
+	wantProblem(t, run.wait(t), errclass.Human, "row 2 of transaction")
 	wantNothingSkipped(t, run)
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
@@ -150,7 +150,7 @@ func TestSnapshotBegunAgain(t *testing.T) {
 	r.db.Exec(t, `DELETE FROM outbox WHERE id = $1`, rowID(20_001))
 
 	r.replication.Snapshot = start.NoData
-	wantProblem(t, r.start(t).wait(t), replication.Configuration, "-snapshot.mode initial")
+	wantProblem(t, r.start(t).wait(t), errclass.Configuration, "-snapshot.mode initial")
 
 	startBroker()
 	r.replication.Snapshot = start.Initial
@@ -264,7 +264,7 @@ func TestSnapshotRefusesAnUnroutableRow(t *testing.T) {
 	r.fill(t, 1, 3)
 	r.db.Exec(t, `INSERT INTO outbox (id, aggregateid, type) VALUES ($1, 'k', 'T')`, rowID(4))
 	r.replication.Snapshot = start.Initial
-	wantProblem(t, r.start(t).wait(t), replication.Human, "row 4 of the snapshot, in public.outbox")
+	wantProblem(t, r.start(t).wait(t), errclass.Human, "row 4 of the snapshot, in public.outbox")
 	if n := r.held(r.topic); n != 3 {
 		t.Errorf("%d records, want the 3 before it", n)
 	}
@@ -319,7 +319,7 @@ func TestSnapshotRefusesRowSecurity(t *testing.T) {
 	}
 	r.replication.CreateSlot, r.replication.Snapshot = true, start.Initial
 	err := r.start(t).wait(t)
-	if replication.ClassOf(err) != replication.Configuration || !strings.Contains(fmt.Sprint(err), "BYPASSRLS") {
+	if errclass.Of(err) != errclass.Configuration || !strings.Contains(fmt.Sprint(err), "BYPASSRLS") {
 		t.Errorf("got %v, want a refusal that names BYPASSRLS", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/queue"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -48,7 +48,7 @@ func pollingWindow(limits queue.Limits) int {
 // transactionError names the reason for the reconnect. The next session resolves the transaction.
 func transactionError(err error) error {
 	if errors.Is(err, kafka.ErrFenced) {
-		return replication.Transient.Problem("fenced", "%w", err)
+		return errclass.Transient.Problem("fenced", "%w", err)
 	}
-	return replication.Transient.Problem("kafka_transaction", "%w", err)
+	return errclass.Transient.Problem("kafka_transaction", "%w", err)
 }

@@ -3,7 +3,7 @@ package relay_test
 import (
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // everything is a publication as Debezium makes it: with all operations.
@@ -41,7 +41,7 @@ func TestKeyChangeWithoutPlaceholder(t *testing.T) {
 	run.streaming(t)
 	r.db.Exec(t, `INSERT INTO outbox VALUES ($1, 'all', 'k', 'T', '{}', repeat('7', 9000)::numeric)`, rowID(1))
 	r.db.Exec(t, `UPDATE outbox SET id = $1`, rowID(2))
-	wantProblem(t, run.wait(t), replication.Human, `column "n"`)
+	wantProblem(t, run.wait(t), errclass.Human, `column "n"`)
 	if n := r.held(r.topic); n != 1 {
 		t.Errorf("%d records, want the first", n)
 	}

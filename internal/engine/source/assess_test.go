@@ -7,10 +7,10 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -19,7 +19,7 @@ var (
 	errNoIndex       = progress.Misconfigured(errors.New("no index"))
 	errHalted        = progress.Misconfigured(errors.New("positions are being reused"))
 	errUnreadable    = progress.Misconfigured(fmt.Errorf("%w: not granted", progress.ErrUnreadable))
-	errUnrecoverable = replication.Human.Problem("slot_lost", "rows were deleted")
+	errUnrecoverable = errclass.Human.Problem("slot_lost", "rows were deleted")
 )
 
 // healthyFacts describes the recommended setup: a stream with slot recovery and one outbox.

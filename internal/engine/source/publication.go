@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -42,7 +42,7 @@ func (s *Settings) requirePublished(ctx context.Context) error {
 	case !bypassed || facts.Slot == nil || slices.ContainsFunc(facts.Tables, needsSlot):
 		return err
 	case facts.Slot.Active: // usually a standby that has not noticed the recovery yet
-		return cmp.Or(err, replication.Transient.Problem(repair.ReasonSlotActive,
+		return cmp.Or(err, errclass.Transient.Problem(repair.ReasonSlotActive,
 			"replication slot %q is in use by backend %d, so it cannot be advanced past the polled events yet", config.Slot, facts.Slot.ActivePID))
 	}
 	return errors.Join(err, start.Advance(ctx, &config.Config, facts.End))
@@ -55,7 +55,7 @@ func unpublished(config *start.Config, facts start.Facts, tables []uint32) (err 
 	}
 	facts.Tables = slices.DeleteFunc(slices.Clone(facts.Tables), func(t start.Table) bool { return !slices.Contains(tables, t.OID) })
 	for _, problem := range start.Decide(config, &facts, &start.Memory{HadSlot: true}).Problems {
-		switch replication.Reason(problem.Err) {
+		switch errclass.Reason(problem.Err) {
 		case repair.ReasonPublicationShape, repair.ReasonTableKind, repair.ReasonTableColumns:
 			err = errors.Join(err, problem.Err)
 		}

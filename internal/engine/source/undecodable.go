@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -26,7 +26,7 @@ func (m *Manager) noteKeptSlot(session *start.Session) {
 
 // givesUpSlot reports whether an error is about the WAL that a moved slot was kept for.
 func (s *stream) givesUpSlot(streamErr error) bool {
-	return replication.Reason(streamErr) == reasonUndecodable && pglogrepl.LSN(s.consumer.Delivery.Received()) < s.keptUntil
+	return errclass.Reason(streamErr) == reasonUndecodable && pglogrepl.LSN(s.consumer.Delivery.Received()) < s.keptUntil
 }
 
 // dropUndecodable must wait until the events that were read are acknowledged. It returns the error that ends the session.
@@ -44,6 +44,6 @@ func (s *stream) dropUndecodable(ctx context.Context) error {
 		if left, err := querySlot(ctx, conn, slot); err != nil || left.state != SlotMissing {
 			return errors.Join(err, s.undecodable)
 		}
-		return replication.Transient.Problem(repair.ReasonSlotLost, "replication slot %q was dropped, and a snapshot follows", slot)
+		return errclass.Transient.Problem(repair.ReasonSlotLost, "replication slot %q was dropped, and a snapshot follows", slot)
 	})
 }

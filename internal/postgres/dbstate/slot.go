@@ -194,3 +194,9 @@ func WALEnd(ctx context.Context, conn *pgx.Conn) (pglogrepl.LSN, error) {
 	}
 	return pglogrepl.ParseLSN(end)
 }
+
+// History identifies a server's WAL.
+type History struct {
+	SystemID string
+	Timeline int32
+}

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // The exit codes of all our daemons. A supervisor should restart after Restart and after a signal, and leave the
@@ -47,7 +47,7 @@ func withCode(code int, err error) error {
 }
 
 // codes are those of the classes, which say who can mend an error. A login that is refused may be one that is being changed.
-var codes = [...]int{replication.Transient: Restart, replication.Refused: Restart, replication.Configuration: Config, replication.Human: Human}
+var codes = [...]int{errclass.Transient: Restart, errclass.Refused: Restart, errclass.Configuration: Config, errclass.Human: Human}
 
 // Code returns the exit code for what a run returned: 0 for nil only. It is that of the error's class, unless the
 // program has marked the error with one: the outermost mark counts, and of errors joined together the gravest, because a
@@ -57,7 +57,7 @@ func Code(err error) int {
 	if err == nil {
 		return OK
 	}
-	return cmp.Or(gravest(err), codes[replication.ClassOf(err)])
+	return cmp.Or(gravest(err), codes[errclass.Of(err)])
 }
 
 // gravest walks the tree of errors; 0 means that no code was found.

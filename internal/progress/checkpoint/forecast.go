@@ -11,11 +11,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Forecast is what slot recovery would do if a relay started now.
@@ -89,7 +89,7 @@ func (c *config) predictDeleted(ctx context.Context, forecast *Forecast, publica
 		return predicting.checkDeleted(ctx, conn, publication, rows, cause)
 	})
 	switch {
-	case err == nil || replication.ClassOf(err) == replication.Human || ctx.Err() != nil:
+	case err == nil || errclass.Of(err) == errclass.Human || ctx.Err() != nil:
 		forecast.Refusal = err
 		return
 	case bounded.Err() != nil:

@@ -10,15 +10,15 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // ErrOlderRows ends a stream before the first event of a table that has joined with older, unsent rows.
 // The comparison would find those too, but only after their successors were sent.
-var ErrOlderRows = replication.Transient.Problem(pinnedsql.ReasonChanged, "a new outbox table has rows from before its setup, which must be sent first")
+var ErrOlderRows = errclass.Transient.Problem(pinnedsql.ReasonChanged, "a new outbox table has rows from before its setup, which must be sent first")
 
 // gate examines the first streamed row of each table. It belongs to the stream's goroutine.
 type gate struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -22,7 +23,7 @@ func streamedDB(t *testing.T) (*pgtest.DB, *config, Stream) {
 	c.Dial = func(ctx context.Context) (*pgx.Conn, error) { return pgx.Connect(ctx, db.DSN) }
 	stream := Stream{Start: replication.Position{SystemID: "7", Timeline: 1, Confirmed: storedLimit}}
 	db.Exec(t, `UPDATE outbox_relay SET owner = $1, slot_seen = $2::text::pg_lsn`,
-		progress.StreamOwner("predecessor", progress.HistoryOf(stream.Start)), storedLimit.String())
+		progress.StreamOwner("predecessor", stream.Start.History()), storedLimit.String())
 	// A session holds its temporary slot, as a walsender does.
 	const holdSQL = `SELECT pg_backend_pid() FROM pg_create_physical_replication_slot(current_database(), false, true)`
 	if err := db.Connect(t).QueryRow(t.Context(), holdSQL).Scan(&stream.Slot.ActivePID); err != nil {
@@ -44,7 +45,7 @@ func TestUncheckedStreamDoesNotOverwriteALimitThatItsSlotHasPassed(t *testing.T)
 	if err := openAt(storedLimit); err != nil {
 		t.Errorf("a stream at the limit cannot start: %v", err)
 	}
-	if err := openAt(storedLimit + 1); err == nil || replication.Reason(err) != pinnedsql.ReasonChanged {
+	if err := openAt(storedLimit + 1); err == nil || errclass.Reason(err) != pinnedsql.ReasonChanged {
 		t.Errorf("got %v for a stream beyond the limit, want the session to end", err)
 	}
 	if got := loadCheckpoints(t, c, db.Connect(t))[0].SlotSeen; got != storedLimit {

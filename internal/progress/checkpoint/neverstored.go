@@ -6,9 +6,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Older releases could not store their progress where the replay functions are rejected, as on Aurora. They streamed
@@ -21,7 +21,7 @@ const neverStoredMessage = "no relay has stored its progress since it began to s
 // neverStored reports whether that explains why the recovery of a readable slot was refused.
 func neverStored(ctx context.Context, conn *pgx.Conn, rows []progress.Row, cause progress.RecoveryCause, refusal error) bool {
 	claimed := slices.ContainsFunc(rows, func(r progress.Row) bool { return r.Owner != "" })
-	if claimed || cause != progress.SlotRecreated || refusal == nil || replication.ClassOf(refusal) != replication.Human {
+	if claimed || cause != progress.SlotRecreated || refusal == nil || errclass.Of(refusal) != errclass.Human {
 		return false
 	}
 	_, err := conn.Exec(ctx, `SELECT pg_catalog.pg_last_xact_replay_timestamp()`)

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -144,7 +144,7 @@ func TestRecoveryIsRefusedIfTheLastVisitSawReusedPositions(t *testing.T) {
 			db.Exec(t, raiseSQL)
 			err := test.recover(t, db, r)
 			_, started := errors.AsType[*RecoveryStarted](err)
-			refused := err != nil && replication.ClassOf(err) == replication.Human
+			refused := err != nil && errclass.Of(err) == errclass.Human
 			halt := loadCheckpoints(t, &r.cfg, r.link.conn)[0].Halted
 			if started == test.setBack || refused != test.setBack || strings.Contains(halt, "was set back") != test.setBack {
 				t.Errorf("the recovery returned %v, and the halt is %q", err, halt)

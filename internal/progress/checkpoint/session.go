@@ -113,7 +113,7 @@ func Open(ctx context.Context, cfg progress.Config, stream Stream) (*Session, er
 }
 
 func newSession(cfg progress.Config, stream Stream) *Session {
-	cfg.Owner = progress.StreamOwner(cfg.Owner, progress.HistoryOf(stream.Start))
+	cfg.Owner = progress.StreamOwner(cfg.Owner, stream.Start.History())
 	s := &Session{
 		cfg:      config{Config: cfg, dead: stream.DeadLetters},
 		stream:   stream,

@@ -9,9 +9,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Table is an outbox table, with a summary of its progress row.
@@ -69,7 +69,7 @@ func refuseStandby(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("check whether the server is a standby: %w", err)
 	}
 	if standby {
-		return &replication.Problem{Class: replication.Transient, Reason: repair.ReasonStandby, Err: errors.New("connected to a standby, where progress cannot be recorded; " +
+		return &errclass.Problem{Class: errclass.Transient, Reason: repair.ReasonStandby, Err: errors.New("connected to a standby, where progress cannot be recorded; " +
 			"add target_session_attrs=read-write to the connection string, or point the pooler at the primary")}
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Pinning gives values the text that the WAL would, makes the commit durable whatever the
@@ -184,7 +184,7 @@ const ReasonChanged = "table_changed"
 
 // Changed ends the session: the next one looks at the table anew, and says what to do.
 func Changed(err error) error {
-	return &replication.Problem{Class: replication.Transient, Reason: ReasonChanged, Err: err}
+	return &errclass.Problem{Class: errclass.Transient, Reason: ReasonChanged, Err: err}
 }
 
 // Classify lets the next session judge what the catalog explains better than an error of

@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Server identifies the server.
@@ -35,7 +35,7 @@ func ReadServer(ctx context.Context, conn *pgx.Conn) (s Server, err error) {
 		return s, fmt.Errorf("identify the server with pg_is_in_recovery() and pg_control_system(): %w", err)
 	}
 	if standby {
-		return s, replication.Transient.Problem(repair.ReasonStandby, "connected to a standby; add target_session_attrs=read-write to the connection string so that the primary is chosen")
+		return s, errclass.Transient.Problem(repair.ReasonStandby, "connected to a standby; add target_session_attrs=read-write to the connection string so that the primary is chosen")
 	}
 	return s, nil
 }

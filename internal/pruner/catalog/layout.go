@@ -8,9 +8,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Layout says where a table's rows are stored at one moment.
@@ -97,7 +97,7 @@ func ReadLayouts(ctx context.Context, conn *pgx.Conn, tables []uint32) (map[uint
 // Check fails if the table has changed its name, by which relays select it, or if some of its rows do not go through the WAL.
 func (l *Layout) Check(t *Table) error {
 	if l.name != t.Name {
-		return replication.Transient.Problem("changed", "table %s was dropped or renamed during the pass", t.Name)
+		return errclass.Transient.Problem("changed", "table %s was dropped or renamed during the pass", t.Name)
 	}
 	return l.unlogged
 }
@@ -108,12 +108,12 @@ func checkLogged(name dbstate.Name, kind string) error {
 	case "rp":
 		return nil
 	case "fp":
-		return replication.Configuration.Problem(repair.ReasonTableKind, "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
+		return errclass.Configuration.Problem(repair.ReasonTableKind, "%s is a foreign table: its rows are not in this server's WAL and never relayed, so none is deleted; detach it first (ALTER TABLE … DETACH PARTITION)", name)
 	case "ru":
-		return replication.Configuration.Problem(repair.ReasonTableKind, "%w", repair.SQL(
+		return errclass.Configuration.Problem(repair.ReasonTableKind, "%w", repair.SQL(
 			fmt.Errorf("%s is unlogged: its rows are not in the WAL and never relayed, so none is deleted; "+
 				"send them with outbox-relay -resend once it is logged", name),
 			repair.SetLogged(name.SQL())))
 	}
-	return replication.Configuration.Problem(repair.ReasonTableKind, "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
+	return errclass.Configuration.Problem(repair.ReasonTableKind, "%s is not a permanent table: its rows are not in the WAL and never relayed, so none is deleted", name)
 }

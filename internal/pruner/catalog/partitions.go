@@ -10,8 +10,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Partition is a direct partition of a table that is range-partitioned by time.
@@ -45,7 +45,7 @@ func (t *Table) Partitions(ctx context.Context, conn *pgx.Conn, zone *time.Locat
 		return nil, err
 	}
 	if key == nil || !key.IsTime() {
-		return nil, replication.Configuration.Problem("partition",
+		return nil, errclass.Configuration.Problem("partition",
 			"cannot manage the partitions of %s: it is not range-partitioned by one timestamp or date column; "+
 				"remove %s, %s and %s",
 			t.Name, repair.Option("partitions"), repair.Option("partitions.drop"), repair.Option("partitions.ahead"))

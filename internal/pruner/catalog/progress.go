@@ -9,10 +9,10 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Progress locates the progress table of relays that poll or use -slot.recover.
@@ -70,7 +70,7 @@ func (p Progress) checkTable(ctx context.Context, conn *pgx.Conn) (exists bool, 
 		return false, err
 	}
 	if denied := access.Check(progress.ToPrune); denied != nil {
-		return true, replication.Configuration.Problem(repair.ReasonPrivilege, "permission denied for progress table %s: %w", p.Table, denied)
+		return true, errclass.Configuration.Problem(repair.ReasonPrivilege, "permission denied for progress table %s: %w", p.Table, denied)
 	}
 	return access.Exists, nil
 }
@@ -117,7 +117,7 @@ func (p Progress) Delivered(ctx context.Context, conn *pgx.Conn, t *Table, relay
 		return false, nil, err
 	}
 	if reason != "" {
-		return false, nil, replication.Transient.Problem(ReasonUntrusted,
+		return false, nil, errclass.Transient.Problem(ReasonUntrusted,
 			"not pruning %s: relay %s has not confirmed its current positions (%s); see the relay's log", t.Name, relay, reason)
 	}
 	rows, err := store.Load(ctx, conn)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -146,7 +146,7 @@ func (c Coverage) WrittenSinceSQL() string {
 func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	var c Coverage
 	if p.row == nil {
-		return c, replication.Configuration.Problem("no_publication", "publication %q does not exist; set %s to the relay's publication",
+		return c, errclass.Configuration.Problem("no_publication", "publication %q does not exist; set %s to the relay's publication",
 			p.name, repair.Option("publication.name"))
 	}
 	table, schema := p.tables[t.OID], p.schemas[layout.schema]
@@ -155,17 +155,17 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	filter, sent := p.filter(layout)
 	switch {
 	case table != nil && table.isSet("prexcept"):
-		return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
+		return c, errclass.Configuration.Problem(repair.ReasonPublicationShape,
 			"publication %q excludes %s, so delivery cannot be proven; remove the table from its EXCEPT list", p.name, t.Name)
 	case !named || !sent:
-		return c, replication.Configuration.Problem(repair.ReasonPublicationShape, "publication %q does not include %s, so delivery cannot be proven; "+
+		return c, errclass.Configuration.Problem(repair.ReasonPublicationShape, "publication %q does not include %s, so delivery cannot be proven; "+
 			"set %s to the relay's publication, or %s",
 			p.name, t.Name, repair.Option("publication.name"), repair.Either("run outbox-relay with -setup", repair.RunSetup()))
 	case !p.row.isSet("pubinsert"):
 		return c, start.NoInserts(p.name)
 	}
 	if filter != "" {
-		return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
+		return c, errclass.Configuration.Problem(repair.ReasonPublicationShape,
 			"publication %q hides rows of %s with the row filter %s, so delivery cannot be proven; remove the filter", p.name, t.Name, filter)
 	}
 	c.Ground, c.rows = p.row.version(), []*catalogRow{p.row}
@@ -179,7 +179,7 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 	listed := table != nil
 	for _, child := range layout.children {
 		if childFilter, sent := p.filters[child.Name]; !sent || childFilter != "" {
-			return c, replication.Configuration.Problem(repair.ReasonPublicationShape,
+			return c, errclass.Configuration.Problem(repair.ReasonPublicationShape,
 				"publication %q does not include all rows of %s, which inherits from %s, so delivery cannot be proven; outbox-relay -check prints the repair",
 				p.name, child.Name, t.Name)
 		}

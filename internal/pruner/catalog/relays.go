@@ -12,9 +12,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -100,12 +100,12 @@ const ReasonSlotLost = repair.ReasonSlotLost
 // if there is none of the name.
 func (s *Slot) Check(name, publication, database string) error {
 	if s == nil {
-		return replication.Human.Problem("slot_missing", "replication slot %q does not exist: delivery cannot be proven, so no rows are deleted. "+
+		return errclass.Human.Problem("slot_missing", "replication slot %q does not exist: delivery cannot be proven, so no rows are deleted. "+
 			"If it was dropped or lost in a failover, events may be missing: follow the instructions in the relay's log. If it has another name, set %s",
 			name, repair.Option("slot.name"))
 	}
 	if reason, lost := s.Lost(); lost {
-		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
+		return errclass.Human.Problem(ReasonSlotLost, "replication slot %q is lost (%s): the server has removed WAL that was not relayed yet. Nothing is deleted: "+
 			"the rows whose events are missing are still in the table", name, reason)
 	}
 	err := start.SlotFits(&s.Slot, name, database)
@@ -113,15 +113,15 @@ func (s *Slot) Check(name, publication, database string) error {
 	case err != nil:
 		return err
 	case s.Ahead(s.end):
-		return replication.Human.Problem(ReasonSlotLost, "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
+		return errclass.Human.Problem(ReasonSlotLost, "replication slot %q is confirmed to %s, but the server's WAL ends at %s, so it skips events. "+
 			"Nothing is deleted; follow the instructions in the relay's log", name, pglogrepl.LSN(s.ConfirmedFlushLSN), s.end)
 	case s.Temporary:
-		return replication.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set %s to a permanent slot",
+		return errclass.Configuration.Problem("slot_temporary", "replication slot %q is temporary: its progress is lost when its session ends; set %s to a permanent slot",
 			name, repair.Option("slot.name"))
 	case s.ConfirmedFlushLSN == 0:
-		return replication.Transient.Problem("slot_unready", "replication slot %q is still being created", name)
+		return errclass.Transient.Problem("slot_unready", "replication slot %q is still being created", name)
 	case !s.mayRead(publication):
-		return replication.Configuration.Problem(repair.ReasonPublicationShape, "replication slot %q is not streaming publication %q; set %s to the relay's publication",
+		return errclass.Configuration.Problem(repair.ReasonPublicationShape, "replication slot %q is not streaming publication %q; set %s to the relay's publication",
 			name, publication, repair.Option("publication.name"))
 	}
 	return nil

@@ -9,9 +9,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Relation is a table, or something that could be mistaken for one.
@@ -88,7 +88,7 @@ func (t *Table) HasColumn(name string) bool { return slices.Contains(t.state.Col
 func (t *Table) Check(role string) error {
 	switch s := t.state; {
 	case !t.IsTable:
-		return replication.Configuration.Problem(repair.ReasonTableKind, "%s is not a table", t.Name)
+		return errclass.Configuration.Problem(repair.ReasonTableKind, "%s is not a table", t.Name)
 	case !s.Usage || !s.Select || !s.Access.Delete:
 		return denied(fmt.Errorf("permission denied to prune %s", t.Name),
 			repair.GrantSchema(t.Schema, role), repair.GrantTable(install.TablePrivileges, t.SQL(), role))
@@ -106,7 +106,7 @@ func (t *Table) CheckPositions(role string) error {
 		return denied(fmt.Errorf("permission denied for the position sequence of %s", t.Name),
 			repair.GrantSequence(install.SequencePrivileges, position.Sequence, role))
 	case len(defects) > 0:
-		return replication.Configuration.Problem("progress",
+		return errclass.Configuration.Problem("progress",
 			"table %s has no serial or identity column %q; set %s as in the relay",
 			t.Name, position.Column, repair.Option("table.field.position"))
 	case t.RowSecurity:
@@ -116,9 +116,9 @@ func (t *Table) CheckPositions(role string) error {
 }
 
 func denied(cause error, statements ...string) error {
-	return replication.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.SQL(cause, statements...))
+	return errclass.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.SQL(cause, statements...))
 }
 
 func hidden(cause error, role string) error {
-	return replication.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.BypassRLS(cause, role))
+	return errclass.Configuration.Problem(repair.ReasonPrivilege, "%w", repair.BypassRLS(cause, role))
 }

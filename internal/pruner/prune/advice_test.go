@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
@@ -32,7 +32,7 @@ func TestRemedyForInvalidStateKeepsUndeliveredRows(t *testing.T) {
 	r.writeKeys("a b")
 	r.exec(`UPDATE outbox_pruner SET state = '[]'; UPDATE outbox_relay SET done = 0`)
 	err := r.pass()
-	r.refused(err, replication.Human, "is invalid")
+	r.refused(err, errclass.Human, "is invalid")
 	r.paste(printed.SQL(t, err.Error()))
 	r.refusedLate()
 	r.want("1 2")
@@ -52,13 +52,13 @@ func TestRemedyForWraparoundKeepsDeadLettersAndUndeliveredRows(t *testing.T) {
 	r.skipTransactions()
 
 	err := r.pass()
-	r.refused(err, replication.Human, "2^31", "-resend dead-letters")
+	r.refused(err, errclass.Human, "2^31", "-resend dead-letters")
 	if len(printed.Read(t, err.Error()).All(printed.Statement)) > 0 {
 		t.Errorf("the error offers SQL despite an open dead letter: %v", err)
 	}
 	r.exec(`UPDATE outbox_relay SET state = state - 'dead'`)
 	err = r.pass()
-	r.refused(err, replication.Human, "2^31", "-verify")
+	r.refused(err, errclass.Human, "2^31", "-verify")
 	printed.Golden(t, "wraparound", strings.Replace(err.Error(), printed.SQL(t, err.Error()), "DELETE FROM the delivered old rows;", 1))
 	r.paste(printed.SQL(t, err.Error()))
 	r.want("4")

@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // AgeSource selects where a row's age comes from.
@@ -39,7 +39,7 @@ func (s *pass) readRowTime(ctx context.Context) (*rowTime, error) {
 	case ByID:
 		column, err = s.table.KeyColumn(ctx, s.conn)
 		if err == nil && (column == nil || column.Type != pgtype.UUIDOID) {
-			err = replication.Configuration.Problem("age",
+			err = errclass.Configuration.Problem("age",
 				"cannot use %s: the key of %s does not begin with a UUIDv7 column; use column or observed",
 				repair.Setting("retention.by", "id"), s.table.Name)
 		}
@@ -60,10 +60,10 @@ func (s *pass) timestampColumn(ctx context.Context) (*catalog.Column, error) {
 	case err != nil:
 		return nil, err
 	case column == nil:
-		return nil, replication.Configuration.Problem("age", "table %s has no column %q; set %s to its timestamp column",
+		return nil, errclass.Configuration.Problem("age", "table %s has no column %q; set %s to its timestamp column",
 			s.table.Name, s.target.column, option)
 	case !column.IsTime():
-		return nil, replication.Configuration.Problem("age", "column %q of %s has type %s; set %s to a timestamptz, timestamp or date column",
+		return nil, errclass.Configuration.Problem("age", "column %q of %s has type %s; set %s to a timestamptz, timestamp or date column",
 			column.Name, s.table.Name, column.TypeName, option)
 	}
 	return column, nil

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -34,7 +34,7 @@ func TestRetentionByColumn(t *testing.T) {
 			r.backdateProof()
 			r.exec(`UPDATE outbox SET id = id; INSERT INTO outbox VALUES (1, now() - interval '5 days'), (2, now()), (3, NULL)`)
 			assume := func(c *prune.Config) { c.AssumeBefore = time.Now() }
-			r.refused(r.pass(byColumn, assume, impatient), replication.Transient, "has not confirmed")
+			r.refused(r.pass(byColumn, assume, impatient), errclass.Transient, "has not confirmed")
 			r.want("0 1 2 3")
 			r.mustPass(byColumn)
 			r.want("0 2 3") // 0 predates the slot, although its update does not
@@ -94,7 +94,7 @@ func TestInboxNeedsNoSlotOrState(t *testing.T) {
 		t.Errorf("got %d batches of at most 10 rows, want 3", batches)
 	}
 	for _, config.Inbox.Column = range []string{"missing", "note"} {
-		r.refused(prune.New(config).Run(r.ctx()), replication.Configuration, "-inbox.column")
+		r.refused(prune.New(config).Run(r.ctx()), errclass.Configuration, "-inbox.column")
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -32,7 +32,7 @@ func TestAsynchronousCommitIsKeptUntilItIsConfirmed(t *testing.T) {
 		if !one[bool](r, `SELECT EXISTS (SELECT FROM outbox WHERE id = $1)`, id) {
 			t.Fatalf("an undelivered row was deleted\n%s", r.log)
 		}
-		r.refused(err, replication.Transient, "has not confirmed")
+		r.refused(err, errclass.Transient, "has not confirmed")
 		if one[string](r, flushedSQL) != flushed {
 			return errors.New("the server has flushed its WAL")
 		}

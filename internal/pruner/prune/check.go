@@ -9,11 +9,11 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/setup/report"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // The names of the checks.
@@ -83,7 +83,7 @@ func Check(ctx context.Context, cfg Config) report.Report {
 
 func (s *pass) addFindings(found *findings) {
 	switch {
-	case replication.Reason(s.err) == reasonNotStarted:
+	case errclass.Reason(s.err) == reasonNotStarted:
 		found.add(checkProof, report.Warning, s.err.Error())
 		return
 	case s.err != nil:
@@ -151,7 +151,7 @@ func (s *session) checkWritable(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("check whether transactions are read-only: %w", err)
 	case readOnly:
-		return replication.Transient.Problem("read_only", "%w", repair.SQL(
+		return errclass.Transient.Problem("read_only", "%w", repair.SQL(
 			repair.ForEveryUser(fmt.Errorf("default_transaction_read_only is on for role %s, so no row can be deleted; "+
 				"hosted services set it when the disk is full. Free the disk, or exempt the role", role)),
 			repair.AllowWrites(database, role)))
@@ -168,7 +168,7 @@ func (s *session) checkStatePrivileges(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("look up the privileges on %s: %w", s.cfg.State, err)
 	case !granted:
-		return replication.Configuration.Problem("state", "%w",
+		return errclass.Configuration.Problem("state", "%w",
 			repair.SQL(fmt.Errorf("permission denied to write the pruner's state in %s", s.cfg.State), s.stateGrants()...))
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -110,7 +110,7 @@ func TestLateRowAmongPrunedRowsStopsTheProof(t *testing.T) {
 	r.exec(fmt.Sprintf(`DELETE FROM outbox WHERE position <= %[1]d; UPDATE outbox_relay SET skipped = '{[1,%[1]d]}'`, last))
 	r.passAlone(keepAnHour)
 	r.exec(`INSERT INTO outbox (id, position) VALUES (7, 7)`)
-	r.refused(r.pass(impatient, keepAnHour), replication.Transient, "has not confirmed")
+	r.refused(r.pass(impatient, keepAnHour), errclass.Transient, "has not confirmed")
 	r.wantRows(2)
 }
 

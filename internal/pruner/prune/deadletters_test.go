@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -161,6 +161,6 @@ func TestDeadLetterRecordedDuringAPassKeepsItsKey(t *testing.T) {
 	r.exec(`CREATE FUNCTION catch_up() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			UPDATE public.outbox_relay SET done = 3, state = '{"key": "key", "dead": "{[2,3)}"}' WHERE done = 1; RETURN NULL; END $$;
 		CREATE TRIGGER catch_up AFTER DELETE ON outbox EXECUTE FUNCTION catch_up()`)
-	r.refused(r.pass(impatient, func(c *prune.Config) { c.BatchSize = 1 }), replication.Transient, "no progress")
+	r.refused(r.pass(impatient, func(c *prune.Config) { c.BatchSize = 1 }), errclass.Transient, "no progress")
 	r.want("2 3")
 }

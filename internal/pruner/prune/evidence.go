@@ -9,11 +9,11 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // view is the state of the relays and the catalog at one point of a round, for all tables.
@@ -138,7 +138,7 @@ func (r *round) viewCatalog(ctx context.Context, stamp bool) (*view, error) {
 func (r *round) checkShardSlots(ctx context.Context) error {
 	slots, err := dbstate.ReadShardSlots(ctx, r.conn, r.cfg.names()...)
 	if refusal := slots.Refusal(); refusal != nil {
-		return replication.Human.Problem(dbstate.ReasonShardSlots, "no rows are deleted: %w", refusal)
+		return errclass.Human.Problem(dbstate.ReasonShardSlots, "no rows are deleted: %w", refusal)
 	}
 	return err
 }
@@ -156,18 +156,18 @@ func (s *pass) sight(v *view) (map[string]proof.Sighting, error) {
 			seen[relay.Name] = proof.Sighting{System: v.server.System, Stamp: proof.Polls, Version: row.Version}
 			continue
 		case !v.usesSlot(relay.Name, s.table):
-			return nil, replication.Configuration.Problem("progress",
+			return nil, errclass.Configuration.Problem("progress",
 				"table %s is not set up for relay %s, so its rows are kept; %s",
 				s.table.Name, relay.Name, repair.RunSetupWithSameOptions())
 		case v.slotErr != nil:
 			return nil, v.slotErr
 		case slot == nil && hasRow && row.Fresh:
-			return nil, replication.Transient.Problem(reasonNotStarted,
+			return nil, errclass.Transient.Problem(reasonNotStarted,
 				"relay %s has no replication slot and has recorded no progress, so no rows are deleted; start the relay", relay.Name)
 		}
 		if err := slot.Check(relay.Name, relay.Publication, s.conn.Config().Database); err != nil {
 			// A slot that is ahead looks intact again once the WAL has reached it.
-			s.ledgerChanged = replication.Reason(err) == catalog.ReasonSlotLost && s.ledger.Interrupt(relay.Name)
+			s.ledgerChanged = errclass.Reason(err) == catalog.ReasonSlotLost && s.ledger.Interrupt(relay.Name)
 			return nil, err
 		}
 		seen[relay.Name] = slot.Sighting(v.server, v.wal)

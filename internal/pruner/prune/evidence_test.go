@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -181,7 +181,7 @@ func TestTableExcludedFromAllTables(t *testing.T) {
 	r.want("2")
 
 	r.exec(`ALTER PUBLICATION pub SET ALL TABLES EXCEPT (TABLE outbox)`)
-	r.refused(r.pass(), replication.Configuration, "EXCEPT list")
+	r.refused(r.pass(), errclass.Configuration, "EXCEPT list")
 }
 
 func TestInheritanceChildren(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
@@ -160,7 +161,7 @@ func TestLockTimeoutNamesTheBackend(t *testing.T) {
 	for _, lock := range []string{`SELECT FROM inbox FOR UPDATE`, `LOCK TABLE inbox`} {
 		_, lockErr := holder.Exec(r.ctx(), `BEGIN; `+lock)
 		err := prune.New(r.config(onlyInbox)).Run(r.ctx())
-		r.refused(err, replication.Transient, fmt.Sprintf("blocked by backend %d ", holder.PgConn().PID()))
+		r.refused(err, errclass.Transient, fmt.Sprintf("blocked by backend %d ", holder.PgConn().PID()))
 		if _, err := holder.Exec(r.ctx(), `ROLLBACK`); errors.Join(lockErr, err) != nil {
 			t.Fatal(lockErr, err)
 		}

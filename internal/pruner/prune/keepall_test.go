@@ -7,8 +7,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func otherPosition(c *prune.Config) { c.Progress.Column = "number" }
@@ -27,7 +27,7 @@ func TestSinglePassFailsWhileItKeepsAllRowsForAnAdvancingRelay(t *testing.T) {
 		}))
 	})
 	stop()
-	r.refused(err, replication.Transient, secondRelay, "-table.field.position")
+	r.refused(err, errclass.Transient, secondRelay, "-table.field.position")
 	r.want("1 2")
 	r.mustPass()
 	r.want("")
@@ -40,7 +40,7 @@ func TestSinglePassFailsWhileItKeepsAllRowsForDeadLetters(t *testing.T) {
 	r.recordDeadLetters(r.slot, "{[2,3)}")
 	r.mustPass(otherPosition, keepAnHour)
 	stop := r.follow()
-	r.refused(r.pass(otherPosition), replication.Transient, "dead letters", "-table.field.position")
+	r.refused(r.pass(otherPosition), errclass.Transient, "dead letters", "-table.field.position")
 	stop()
 	r.want("1 2")
 }
@@ -106,5 +106,5 @@ func TestDeadLetterThatAPolicyHidesKeepsTheLaterRowsOfItsKey(t *testing.T) {
 	err := r.pass(asRole, assumeDelivered)
 	stop()
 	r.want("1 2")
-	r.refused(err, replication.Transient, "dead letters", "row-level security")
+	r.refused(err, errclass.Transient, "dead letters", "row-level security")
 }

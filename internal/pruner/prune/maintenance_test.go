@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
@@ -19,7 +19,7 @@ func TestPartitionsAreCreatedAndDetachedAsTheOwner(t *testing.T) {
 		GRANT EXECUTE ON FUNCTION pg_stat_reset_replication_slot(text) TO %[1]s;
 		ALTER TABLE outbox OWNER TO owner_%[1]s; ALTER TABLE outbox_10 OWNER TO owner_%[1]s`, name))
 	ahead := func(c *prune.Config) { c.Ahead = 2 }
-	r.refused(r.pass(role, ahead), replication.Human, "does not exist") // inserts must work even without the slot
+	r.refused(r.pass(role, ahead), errclass.Human, "does not exist") // inserts must work even without the slot
 	if n := one[int](r, `SELECT count(*) FROM pg_tables WHERE tablename ~ '^outbox_p\d+$' AND tableowner = $1`, "owner_"+name); n != 2 {
 		t.Errorf("the owner has %d new partitions, want 2\n%s", n, r.log)
 	}
@@ -27,7 +27,7 @@ func TestPartitionsAreCreatedAndDetachedAsTheOwner(t *testing.T) {
 	r.mustPass(role, func(c *prune.Config) { c.Ahead = 3 })
 	r.exec(`INSERT INTO outbox VALUES (1, current_date - 10), (2, current_date + 3)`)
 	detach := func(c *prune.Config) { c.Partitions = prune.Detach }
-	r.refused(r.pass(role, detach, impatient), replication.Transient, "has not confirmed")
+	r.refused(r.pass(role, detach, impatient), errclass.Transient, "has not confirmed")
 	r.want("1 2")
 	r.mustPass(role, detach)
 	r.want("2")

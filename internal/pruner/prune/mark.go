@@ -11,9 +11,9 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const (
@@ -155,7 +155,7 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 		if s.seen[name].Stamp == proof.Polls {
 			done, err = s.deliveredBy(ctx, name, g.Horizon)
 		}
-		if replication.Reason(err) == catalog.ReasonUntrusted { // the relay may resolve it
+		if errclass.Reason(err) == catalog.ReasonUntrusted { // the relay may resolve it
 			s.late = err
 			return nil
 		}
@@ -167,7 +167,7 @@ func (s *pass) checkRelays(ctx context.Context, v *view, g goal, waited time.Dur
 		}
 	}
 	if late != nil {
-		s.late = replication.Transient.Problem(slotLag, "relay %s has not confirmed what was committed %s ago: it is down, lagging or blocked. "+
+		s.late = errclass.Transient.Problem(slotLag, "relay %s has not confirmed what was committed %s ago: it is down, lagging or blocked. "+
 			"Only rows with earlier proof of delivery are deleted", strings.Join(late, ", "), waited.Round(time.Millisecond))
 	}
 	return nil
@@ -191,10 +191,10 @@ func (s *pass) finishMark(ctx context.Context, v *view, g goal) error {
 		return err
 	}
 	if !after.Same(s.evidence) || !maps.EqualFunc(s.seen, s.evidence.Slots, sameSource) {
-		return replication.Transient.Problem("changed", "table %s, its publication or the relay's starting position %w", s.table.Name, errInterrupted)
+		return errclass.Transient.Problem("changed", "table %s, its publication or the relay's starting position %w", s.table.Name, errInterrupted)
 	}
 	if broken := s.ledger.Finish(s.seen, g.Horizon, g.At, s.cfg.Retention/marksPer); broken != nil {
-		return replication.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))
+		return errclass.Transient.Problem("changed", "replication slot %s may have been recreated during the pass", strings.Join(broken, ", "))
 	}
 	return s.boundMark(ctx)
 }

@@ -3,8 +3,8 @@ package prune_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func TestRowWaitsForBothAStreamingAndAPollingRelay(t *testing.T) {
@@ -17,9 +17,9 @@ func TestRowWaitsForBothAStreamingAndAPollingRelay(t *testing.T) {
 	r.mustPass(both)
 
 	r.insert(1)
-	r.refused(r.pass(both, impatient), replication.Transient, r.slot, "poller", "has not confirmed")
+	r.refused(r.pass(both, impatient), errclass.Transient, r.slot, "poller", "has not confirmed")
 	r.exec(`UPDATE outbox_relay SET done = 1`)
-	r.refused(r.pass(both, impatient), replication.Transient, "relay "+r.slot+" has not confirmed")
+	r.refused(r.pass(both, impatient), errclass.Transient, "relay "+r.slot+" has not confirmed")
 	r.want("1")
 
 	r.mustPass(both)

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 
@@ -36,7 +36,7 @@ func TestOwnerThatMustReadProgressGetsARepair(t *testing.T) {
 	asRole := r.noInheritRole()
 	r.writeKeys("a b c")
 	err := r.pass(asRole, drop)
-	r.refused(err, replication.Configuration, "GRANT SELECT")
+	r.refused(err, errclass.Configuration, "GRANT SELECT")
 	r.exec(printed.SQL(t, err.Error()))
 	r.mustPass(asRole, drop)
 	r.want("")

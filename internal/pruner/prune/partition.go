@@ -12,11 +12,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // PartitionAction is what happens to an expired partition.
@@ -71,7 +71,7 @@ func (s *pass) checkOwnership(parts []catalog.Partition) error {
 	if s.table.OwnerMember || ownsAll && s.cfg.Partitions == Drop && s.cfg.Ahead == 0 {
 		return nil
 	}
-	return replication.Configuration.Problem("partition", "cannot manage the partitions of %s without the privileges of its owner %s; "+
+	return errclass.Configuration.Problem("partition", "cannot manage the partitions of %s without the privileges of its owner %s; "+
 		"let an ordinary role own the partitions and the table, and grant that role to %s",
 		s.table.Name, pgsession.Quote(s.table.Owner), pgsession.Quote(s.conn.Config().User))
 }
@@ -120,7 +120,7 @@ func (s *pass) prunePartitions(ctx context.Context, parts []catalog.Partition, l
 func (s *pass) removePartition(ctx context.Context, part catalog.Partition) (kept bool) {
 	detach := "ALTER TABLE " + s.table.SQL() + " DETACH PARTITION " + part.SQL()
 	if part.DetachPending {
-		s.deferPartition(ctx, replication.Human.Problem("partition", "%w", repair.SQL(
+		s.deferPartition(ctx, errclass.Human.Problem("partition", "%w", repair.SQL(
 			fmt.Errorf("cannot %s partition %s: a DETACH PARTITION CONCURRENTLY has not finished; "+
 				"if it was interrupted, make the partition a separate table, which the pruner leaves to you", s.cfg.Partitions, part),
 			repair.WithLockTimeout(detach+" FINALIZE"))))
@@ -179,22 +179,22 @@ func (s *pass) explainObstacle(part catalog.Partition, err error) error {
 	server, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case errors.Is(err, errSlowInspect):
-		return replication.Transient.Problem("lock", "%w", err)
+		return errclass.Transient.Problem("lock", "%w", err)
 	case hasCode(err, sqlstate.InsufficientPrivilege) && !isRowSecurity(err) && !part.Owned && len(s.readers) > 0:
 		progress := s.cfg.Progress.Table
-		return replication.ClassOf(err).Problem("partition", "%w", repair.SQL(
+		return errclass.Of(err).Problem("partition", "%w", repair.SQL(
 			fmt.Errorf("%w; the pruner reads the partition as role %s, which must be able to read %s too", err, pgsession.Quote(s.table.Owner), progress),
 			repair.GrantSchema(progress.Schema, s.table.Owner), repair.GrantTable(install.ProgressPrivileges, progress.SQL(), s.table.Owner)))
 	case hasCode(err, foreignKeyViolation):
-		return replication.Human.Problem("partition", "%w", explainReference(err, "the partition"))
+		return errclass.Human.Problem("partition", "%w", explainReference(err, "the partition"))
 	case hasCode(err, dependentObjects) && !s.table.OwnerMember:
-		return replication.Human.Problem("partition", "%w: %s; drop these objects, or, for a foreign key, grant the table's owner %s to %s so that it can detach the partition first",
+		return errclass.Human.Problem("partition", "%w: %s; drop these objects, or, for a foreign key, grant the table's owner %s to %s so that it can detach the partition first",
 			err, server.Detail, pgsession.Quote(s.table.Owner), pgsession.Quote(s.conn.Config().User))
 	case hasCode(err, dependentObjects):
-		return replication.Human.Problem("partition", "%w: %s; drop these objects, or use %s",
+		return errclass.Human.Problem("partition", "%w: %s; drop these objects, or use %s",
 			err, server.Detail, repair.Setting("partitions", "detach"))
 	}
-	return replication.ClassOf(err).Problem("partition", "%w", err)
+	return errclass.Of(err).Problem("partition", "%w", err)
 }
 
 // explainReference adds the remedy to a foreign key violation. It omits the server's detail, which would quote a key.
@@ -214,13 +214,13 @@ func (s *pass) asOwnerOf(part catalog.Partition) string {
 // deferPartition leaves a failed partition change to the next pass.
 func (s *pass) deferPartition(ctx context.Context, err error) {
 	s.cfg.Metrics.failures.WithLabelValues("partition").Inc()
-	problem, classified := errors.AsType[*replication.Problem](err)
+	problem, classified := errors.AsType[*errclass.Problem](err)
 	switch {
 	case isLocked(err):
 		blockers := pgsession.TableBlockers(ctx, s.conn, s.table.SQL(), pgsession.AccessExclusive)
-		problem = &replication.Problem{Reason: "lock", Err: blockers.Explain(fmt.Errorf("%w; a transaction holds the table locked", err))}
+		problem = &errclass.Problem{Reason: "lock", Err: blockers.Explain(fmt.Errorf("%w; a transaction holds the table locked", err))}
 	case !classified:
-		problem = &replication.Problem{Reason: "partition", Err: err}
+		problem = &errclass.Problem{Reason: "partition", Err: err}
 	}
 	s.hold(problem)
 }

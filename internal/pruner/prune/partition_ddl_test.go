@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -68,7 +68,7 @@ func TestObstacleKeepsOnlyItsPartition(t *testing.T) {
 			r.exec(tt.obstacle)
 			if tt.want != "" {
 				stop := r.follow()
-				r.refused(r.pass(drop), replication.Human, "outbox_10", tt.want)
+				r.refused(r.pass(drop), errclass.Human, "outbox_10", tt.want)
 				stop()
 				r.wantPartitions("0 10")
 				r.want("1")
@@ -108,7 +108,7 @@ func TestInterruptedDetachIsNamed(t *testing.T) {
 	stop := r.follow()
 	err := r.pass(drop, func(c *prune.Config) { c.Retention = 24 * time.Hour })
 	stop()
-	r.refused(err, replication.Human, "CONCURRENTLY has not finished", "FINALIZE")
+	r.refused(err, errclass.Human, "CONCURRENTLY has not finished", "FINALIZE")
 	r.wantPartitions("0")
 	r.exec(printed.SQL(t, err.Error()))
 	r.mustPass(drop)

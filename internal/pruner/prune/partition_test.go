@@ -3,8 +3,8 @@ package prune_test
 import (
 	"testing"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -78,7 +78,7 @@ func TestLockedTableIsTriedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop := r.follow()
-	r.refused(r.pass(drop), replication.Transient, "a transaction holds the table")
+	r.refused(r.pass(drop), errclass.Transient, "a transaction holds the table")
 	stop()
 	r.wantPartitions("0 10 11 12 13 14 15")
 	if n := one[int](r, `SELECT last_value FROM attempts WHERE is_called`); n != 1 {
@@ -102,6 +102,6 @@ func TestPartitionUnderForcedRowSecurity(t *testing.T) {
 	r.exec(`ALTER TABLE outbox_10 OWNER TO ` + name + `; ALTER TABLE outbox_0 OWNER TO ` + name + `; ALTER TABLE outbox_10 ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`)
 	stop := r.follow()
 	defer stop()
-	r.refused(r.pass(role, drop), replication.Configuration, "row-level security policy")
+	r.refused(r.pass(role, drop), errclass.Configuration, "row-level security policy")
 	r.want("1")
 }

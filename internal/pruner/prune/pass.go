@@ -11,11 +11,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // pass is one pass over one table.
@@ -59,7 +59,7 @@ type pass struct {
 // prepare checks the table and loads what is known of it.
 func (s *pass) prepare(ctx context.Context) (err error) {
 	if s.table == nil {
-		return replication.Configuration.Problem(repair.ReasonNoTable,
+		return errclass.Configuration.Problem(repair.ReasonNoTable,
 			"table %s does not exist in database %q; check %s or %s, which expect schema.table",
 			s.target.name, s.conn.Config().Database, repair.Option("table.include.list"), repair.Option("inbox.table"))
 	}
@@ -114,9 +114,9 @@ func (s *pass) finish(ctx context.Context) error {
 }
 
 // hold adds a reason why something is left to the next pass.
-func (s *pass) hold(problem *replication.Problem) {
+func (s *pass) hold(problem *errclass.Problem) {
 	if s.held != nil { // isLocked sees the first server error, which must be the newest
-		problem.Class, problem.Err = max(problem.Class, replication.ClassOf(s.held)), errors.Join(problem.Err, s.held)
+		problem.Class, problem.Err = max(problem.Class, errclass.Of(s.held)), errors.Join(problem.Err, s.held)
 	}
 	s.held = problem
 }

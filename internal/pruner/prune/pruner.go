@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // Pruner prunes the tables of one configuration. Make it with New.
@@ -71,7 +71,7 @@ func (p *Pruner) Run(ctx context.Context) error {
 			failures++
 			p.log.Info().Err(err).Msg("retrying the pass")
 			continue
-		case p.cfg.Once, err != nil && !worked && result.waiting == 0 && replication.ClassOf(err) != replication.Transient:
+		case p.cfg.Once, err != nil && !worked && result.waiting == 0 && errclass.Of(err) != errclass.Transient:
 			return err
 		case err == nil:
 			p.lost.Recovered()
@@ -81,9 +81,9 @@ func (p *Pruner) Run(ctx context.Context) error {
 			if result.succeeded == 0 { // one failing table must not multiply the passes over the others
 				delay = retry.Delay(failures)
 			}
-			p.cfg.Metrics.failures.WithLabelValues(replication.Reason(err)).Inc()
+			p.cfg.Metrics.failures.WithLabelValues(errclass.Reason(err)).Inc()
 			p.lost.Failed(err, func(e *zerolog.Event) {
-				e.Str("reason", replication.Reason(err)).Stringer("backoff", delay.Round(time.Millisecond))
+				e.Str("reason", errclass.Reason(err)).Stringer("backoff", delay.Round(time.Millisecond))
 			})
 		}
 		if backoff.Sleep(ctx, delay) != nil {

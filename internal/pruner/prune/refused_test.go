@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
@@ -23,24 +23,24 @@ func TestRefused(t *testing.T) {
 	tests := []struct {
 		name, sql string // SLOT stands for the slot's name
 		change    func(*prune.Config)
-		class     replication.Class
+		class     errclass.Class
 		want      string
 	}{
-		{"no slot", `SELECT pg_drop_replication_slot('SLOT')`, nil, replication.Human, "does not exist: delivery cannot be proven"},
-		{"physical slot", `SELECT pg_create_physical_replication_slot('SLOT_two', true)`, second, replication.Configuration, "not logical"},
-		{"temporary slot", `SELECT pg_create_logical_replication_slot('SLOT_two', 'pgoutput', true)`, second, replication.Configuration, "temporary"},
-		{"slot of another plugin", `SELECT pg_create_logical_replication_slot('SLOT_two', 'test_decoding')`, second, replication.Configuration, "output plugin"},
-		{"no publication", `DROP PUBLICATION pub`, nil, replication.Configuration, "does not exist"},
-		{"publication without the table", `ALTER PUBLICATION pub DROP TABLE outbox`, nil, replication.Configuration, "does not include public.outbox"},
-		{"publication without inserts", `ALTER PUBLICATION pub SET (publish = 'update')`, nil, replication.Configuration, "does not publish inserts"},
-		{"publication with a filter", `ALTER PUBLICATION pub SET TABLE outbox WHERE (id > 5)`, nil, replication.Configuration, "hides rows"},
-		{"unpublished child", `CREATE TABLE child () INHERITS (outbox)`, nil, replication.Configuration, "public.child, which inherits"},
-		{"no table", `ALTER TABLE outbox RENAME TO inbox`, nil, replication.Configuration, "does not exist"},
-		{"a view", `ALTER TABLE outbox RENAME TO inbox; CREATE VIEW outbox AS SELECT * FROM inbox`, nil, replication.Configuration, "is not a table"},
+		{"no slot", `SELECT pg_drop_replication_slot('SLOT')`, nil, errclass.Human, "does not exist: delivery cannot be proven"},
+		{"physical slot", `SELECT pg_create_physical_replication_slot('SLOT_two', true)`, second, errclass.Configuration, "not logical"},
+		{"temporary slot", `SELECT pg_create_logical_replication_slot('SLOT_two', 'pgoutput', true)`, second, errclass.Configuration, "temporary"},
+		{"slot of another plugin", `SELECT pg_create_logical_replication_slot('SLOT_two', 'test_decoding')`, second, errclass.Configuration, "output plugin"},
+		{"no publication", `DROP PUBLICATION pub`, nil, errclass.Configuration, "does not exist"},
+		{"publication without the table", `ALTER PUBLICATION pub DROP TABLE outbox`, nil, errclass.Configuration, "does not include public.outbox"},
+		{"publication without inserts", `ALTER PUBLICATION pub SET (publish = 'update')`, nil, errclass.Configuration, "does not publish inserts"},
+		{"publication with a filter", `ALTER PUBLICATION pub SET TABLE outbox WHERE (id > 5)`, nil, errclass.Configuration, "hides rows"},
+		{"unpublished child", `CREATE TABLE child () INHERITS (outbox)`, nil, errclass.Configuration, "public.child, which inherits"},
+		{"no table", `ALTER TABLE outbox RENAME TO inbox`, nil, errclass.Configuration, "does not exist"},
+		{"a view", `ALTER TABLE outbox RENAME TO inbox; CREATE VIEW outbox AS SELECT * FROM inbox`, nil, errclass.Configuration, "is not a table"},
 		{"unlogged partition of a partition", partitioned + `CREATE TABLE low PARTITION OF outbox FOR VALUES FROM (0) TO (100) PARTITION BY RANGE (id); CREATE UNLOGGED TABLE lower PARTITION OF low DEFAULT`,
-			nil, replication.Configuration, "public.lower is unlogged"},
+			nil, errclass.Configuration, "public.lower is unlogged"},
 		{"foreign partition", partitioned + `CREATE FOREIGN DATA WRAPPER nowhere; CREATE SERVER far FOREIGN DATA WRAPPER nowhere; CREATE FOREIGN TABLE low PARTITION OF outbox FOR VALUES FROM (0) TO (100) SERVER far`,
-			nil, replication.Configuration, "public.low is a foreign table"},
+			nil, errclass.Configuration, "public.low is a foreign table"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestSlotOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
 	r, other := newRig(t, tableDDL), newRig(t, tableDDL)
 	other.createSlot(other.slot)
-	r.refused(r.pass(func(c *prune.Config) { c.Slots[0].Name = other.slot }), replication.Configuration, "belongs to database")
+	r.refused(r.pass(func(c *prune.Config) { c.Slots[0].Name = other.slot }), errclass.Configuration, "belongs to database")
 }
 
 func TestLostSlot(t *testing.T) {
@@ -85,7 +85,7 @@ func TestLostSlot(t *testing.T) {
 		r.exec(`INSERT INTO filler SELECT generate_series(1, 1000)`)
 		r.exec(`CHECKPOINT`)
 	}
-	r.refused(r.pass(), replication.Human, "is lost")
+	r.refused(r.pass(), errclass.Human, "is lost")
 	r.want("1")
 }
 
@@ -99,7 +99,7 @@ func TestSlotAheadOfTheWALProvesNothing(t *testing.T) {
 	r.insert(2)
 	err := r.pass()
 	r.want("1 2")
-	r.refused(err, replication.Human, "the server's WAL ends at")
+	r.refused(err, errclass.Human, "the server's WAL ends at")
 
 	r.exec(`CREATE TABLE filler AS SELECT generate_series(1, 50000)`) // the WAL passes the slot
 	r.mustPass()
@@ -157,5 +157,5 @@ func TestPartitionsOfAnAdministrator(t *testing.T) {
 	r := newRig(t, partitionedDDL)
 	r.createSlot(r.slot)
 	name, role := r.role()
-	r.refused(r.pass(role, drop), replication.Configuration, "let an ordinary role own the partitions", name)
+	r.refused(r.pass(role, drop), errclass.Configuration, "let an ordinary role own the partitions", name)
 }

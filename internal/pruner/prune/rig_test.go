@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -261,7 +262,7 @@ func (r *rig) want(ids string) {
 }
 
 // refused checks that a pass fails with words in its error, of a class, and deletes nothing.
-func (r *rig) refused(err error, class replication.Class, words ...string) {
+func (r *rig) refused(err error, class errclass.Class, words ...string) {
 	r.t.Helper()
 	if err == nil {
 		r.t.Fatalf("no error, want one with %q\n%s", words, r.log)
@@ -271,7 +272,7 @@ func (r *rig) refused(err error, class replication.Class, words ...string) {
 			r.t.Errorf("error %q lacks %q", err, w)
 		}
 	}
-	if got := replication.ClassOf(err); got != class {
+	if got := errclass.Of(err); got != class {
 		r.t.Errorf("error %q has class %d, want %d", err, got, class)
 	}
 }
@@ -294,7 +295,7 @@ func (r *rig) until(sql string, args ...any) {
 // refusedLate makes a pass while no reader confirms anything.
 func (r *rig) refusedLate() {
 	r.t.Helper()
-	r.refused(r.pass(impatient), replication.Transient, "has not confirmed")
+	r.refused(r.pass(impatient), errclass.Transient, "has not confirmed")
 }
 
 // role makes a role that may prune and nothing else, and returns its name and the change by which the pruner is it.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // round makes one pass over each table. The passes advance step by step together, so that the
@@ -75,7 +75,7 @@ func (p *Pruner) beginRound(ctx context.Context, conn *pgx.Conn) (r *round, err 
 	}
 	p.track(targets)
 	if len(targets) == 0 {
-		return nil, replication.Transient.Problem(repair.ReasonNoTable,
+		return nil, errclass.Transient.Problem(repair.ReasonNoTable,
 			"no outbox table of database %q matches table.include.list and has the column %q; check that option and table.field.event.payload",
 			conn.Config().Database, p.cfg.Matching.Payload)
 	}
@@ -136,7 +136,7 @@ func (r *round) result() (result roundResult) {
 			s.updateStatus(func(t *TableStatus) { t.Error = "" })
 			continue
 		}
-		if replication.ClassOf(s.err) == replication.Transient {
+		if errclass.Of(s.err) == errclass.Transient {
 			result.waiting++
 		}
 		text := s.err.Error()
@@ -150,10 +150,10 @@ func (r *round) result() (result roundResult) {
 		return result
 	}
 	// The most severe error decides what happens next.
-	slices.SortStableFunc(errs, func(a, b error) int { return int(replication.ClassOf(b) - replication.ClassOf(a)) })
+	slices.SortStableFunc(errs, func(a, b error) int { return int(errclass.Of(b) - errclass.Of(a)) })
 	if len(errs) > maxErrors {
 		errs = append(errs[:maxErrors], fmt.Errorf("and %d more errors; outbox-pruner -check lists them", len(errs)-maxErrors))
 	}
-	result.err = &replication.Problem{Class: replication.ClassOf(errs[0]), Reason: replication.Reason(errs[0]), Err: errors.Join(errs...)}
+	result.err = &errclass.Problem{Class: errclass.Of(errs[0]), Reason: errclass.Reason(errs[0]), Err: errors.Join(errs...)}
 	return result
 }

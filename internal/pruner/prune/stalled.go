@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // baseline is the progress of the unlisted relays before any pass waits for them. So all tables share one timeout.
@@ -55,7 +55,7 @@ func (s *session) readSettled(ctx context.Context, relay string) (map[uint32]int
 func (s *pass) awaitPositions(ctx context.Context, reader *catalog.Reader, expired string) (behind bool, err error) {
 	for attempt := 1; ; attempt++ {
 		behind, err = s.isBehind(ctx, *reader, expired)
-		needsOperator := errors.As(err, new(*replication.Problem)) && replication.ClassOf(err) != replication.Transient
+		needsOperator := errors.As(err, new(*errclass.Problem)) && errclass.Of(err) != errclass.Transient
 		if err == nil || needsOperator || s.conn.IsClosed() || !s.mayWait() {
 			return behind, err
 		}
@@ -98,7 +98,7 @@ func (s *pass) awaitUnlisted(ctx context.Context, expired string) error {
 	for _, reader := range s.needs.undecided {
 		found, err := s.hasRow(ctx, expired+" AND NOT "+s.forRowsOf(reader.Reader, "false"))
 		if found {
-			s.needs.stalled = replication.Transient.Problem(slotLag, "%w", reader.cause)
+			s.needs.stalled = errclass.Transient.Problem(slotLag, "%w", reader.cause)
 		}
 		if found || err != nil {
 			return err
@@ -114,7 +114,7 @@ func (s *pass) awaitUnlisted(ctx context.Context, expired string) error {
 			return err
 		}
 		if stalled {
-			s.needs.stalled = replication.Transient.Problem(slotLag, "keeping expired rows of %s for relay %s, which has made no progress for %s. "+
+			s.needs.stalled = errclass.Transient.Problem(slotLag, "keeping expired rows of %s for relay %s, which has made no progress for %s. "+
 				"Start it, and let it catch up. %s", reader.Table.Name, reader.Relay, s.cfg.ConfirmTimeout, seeSeveralRelays)
 			break
 		}

@@ -10,12 +10,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/proof"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // loadLedger reads what is known of the table; an empty ledger if nothing is.
@@ -31,7 +31,7 @@ func (s *pass) loadLedger(ctx context.Context) error {
 		return s.stateError("read", err)
 	}
 	if err := json.Unmarshal(text, s.ledger); err != nil {
-		return replication.Human.Problem("state", "%w", repair.SQL(
+		return errclass.Human.Problem("state", "%w", repair.SQL(
 			fmt.Errorf("the pruner's state for %s is invalid: %w; start over, which keeps the rows whose delivery cannot be proven again", s.table, err),
 			"DELETE FROM "+state+" WHERE name = "+pgsession.Literal(s.table.String())))
 	}
@@ -67,14 +67,14 @@ func (s *pass) stateError(do string, err error) error {
 	grants := s.stateGrants()
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
-		return replication.Configuration.Problem("state", "%w", repair.SQL(
+		return errclass.Configuration.Problem("state", "%w", repair.SQL(
 			fmt.Errorf("%w; set %s, %s, or create the table. %s",
 				err, repair.Option("state.table"), repair.Either("run outbox-relay with -setup", repair.RunSetup()), repair.StateTableHazard),
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case isRowSecurity(err):
-		return replication.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))
+		return errclass.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))
 	case hasCode(err, sqlstate.InsufficientPrivilege):
-		return replication.Configuration.Problem("state", "%w", repair.SQL(err, grants...))
+		return errclass.Configuration.Problem("state", "%w", repair.SQL(err, grants...))
 	}
 	return err
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -94,7 +94,7 @@ func TestMissingTableDoesNotStopTheOthers(t *testing.T) {
 	defer r.follow()()
 	r.refused(r.pass(func(c *prune.Config) {
 		c.Tables = []dbstate.Name{{Schema: "public", Table: "gone"}, {Schema: "public", Table: "OUTBOX"}}
-	}), replication.Configuration, "public.gone does not exist")
+	}), errclass.Configuration, "public.gone does not exist")
 	r.want("")
 }
 

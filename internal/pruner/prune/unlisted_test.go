@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 const secondRelay = "analytics"
@@ -36,7 +36,7 @@ func (r *rig) passWithAlert(want float64, change ...func(*prune.Config)) {
 		if strings.Contains(r.log.String(), "keeping all rows") {
 			reason = "cannot tell which"
 		}
-		r.refused(err, replication.Transient, secondRelay, reason)
+		r.refused(err, errclass.Transient, secondRelay, reason)
 	}
 	families, err := registry.Gather()
 	for _, family := range families {
@@ -67,7 +67,7 @@ func TestPassThatAnUnlistedRelayHoldsBackDoesNotCountAsTheLastPass(t *testing.T)
 	r.addSecondRelay("outbox", 1)
 	r.exec(`UPDATE outbox_pruner SET updated_at = '2020-01-01'`)
 	const overdue = `SELECT updated_at = '2020-01-01' FROM outbox_pruner`
-	r.refused(r.pass(impatient), replication.Transient, secondRelay)
+	r.refused(r.pass(impatient), errclass.Transient, secondRelay)
 	r.want("2 3")
 	if !one[bool](r, overdue) {
 		t.Error("the failed pass would resolve OutboxPrunerOverdue")

@@ -10,10 +10,10 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/loglimit"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/catalog"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // walk deletes expired, delivered rows in physical order, which needs no index or key. Each step covers
@@ -62,12 +62,12 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		}
 	}
 	if locked != nil {
-		s.hold(&replication.Problem{Reason: "lock", Err: locked})
+		s.hold(&errclass.Problem{Reason: "lock", Err: locked})
 	}
 	if referenced != nil {
 		const reason = "foreign_key"
 		s.cfg.Metrics.failures.WithLabelValues(reason).Inc()
-		s.hold(&replication.Problem{Class: replication.Human, Reason: reason, Err: explainReference(referenced, "expired rows")})
+		s.hold(&errclass.Problem{Class: errclass.Human, Reason: reason, Err: explainReference(referenced, "expired rows")})
 	}
 	return nil
 }

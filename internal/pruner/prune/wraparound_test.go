@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
@@ -87,7 +87,7 @@ func TestRemedyForWraparoundKeepsTheAnchorOfACheckpoint(t *testing.T) {
 	r.skipTransactions()
 
 	err := r.pass()
-	r.refused(err, replication.Human, "2^31", "write one")
+	r.refused(err, errclass.Human, "2^31", "write one")
 	r.exec(printed.SQL(t, err.Error()))
 	r.want("2")
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -73,7 +73,7 @@ func TestReferencedRowKeepsOnlyItsBatch(t *testing.T) {
 	r := started(t, pgtest.NewDB(t), tableDDL+` WITH (fillfactor = 10); CREATE TABLE receipts (id bigint REFERENCES outbox)`)
 	r.exec(`INSERT INTO outbox (id, payload) SELECT n, repeat('x', 800) FROM generate_series(1, 4) n; INSERT INTO receipts VALUES (1), (3)`)
 	stop := r.follow()
-	r.refused(r.pass(func(c *prune.Config) { c.BatchPages = 1 }), replication.Human, "delete the rows of public.receipts")
+	r.refused(r.pass(func(c *prune.Config) { c.BatchPages = 1 }), errclass.Human, "delete the rows of public.receipts")
 	stop()
 	r.want("1 3")
 	r.exec(`DELETE FROM receipts`)

@@ -14,8 +14,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/eventheaders"
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -64,7 +64,7 @@ func sampleColumn(ctx context.Context, conn *pgx.Conn, rel *schema.Relation, col
 			return nil
 		}, sql)
 	})
-	if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege {
+	if pgsession.IsLockTimeout(err) || errclass.Reason(err) == repair.ReasonPrivilege {
 		unchecked.add(fmt.Sprintf("whether column %s of %s holds valid headers", column, rel), err)
 		return headerSample{column: column}, nil
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/auth/awsauth"
 	"github.com/outbox-relay/outbox-relay/internal/engine/relay"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
@@ -151,7 +151,7 @@ func (n *notes) targets(s *kafka.Facts) {
 	switch {
 	case fitsAll && n.rowTopics.err != nil:
 		n.warn("topics", "", "they depend on the rows, some of which could not be sampled (%s), so their topics were not checked; missing ones are %s",
-			replication.Reason(n.rowTopics.err), creation)
+			errclass.Reason(n.rowTopics.err), creation)
 		return
 	case fitsAll && len(n.rowTopics.names) == 0:
 		n.ok("topics", "they depend on the rows, and no row names one, so none was checked; missing ones are %s", creation)
@@ -161,7 +161,7 @@ func (n *notes) targets(s *kafka.Facts) {
 	}
 	unread := ""
 	if err := n.rowTopics.err; err != nil {
-		unread = fmt.Sprintf("; some rows could not be sampled for their topics (%s)", replication.Reason(err))
+		unread = fmt.Sprintf("; some rows could not be sampled for their topics (%s)", errclass.Reason(err))
 	}
 	if count == 0 && !fitsAll && !n.Kafka.TopicCreation.Enable {
 		n.warn("topics", "-topic.creation.enable, or "+n.createCommand(n.Targets.Before+"…"),

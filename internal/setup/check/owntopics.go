@@ -13,9 +13,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
-	"github.com/outbox-relay/outbox-relay/replication"
 	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
@@ -121,7 +121,7 @@ func (c *Config) readRowTopics(ctx context.Context) rowTopics {
 		}
 		for _, t := range tables {
 			err := c.addRowTopics(ctx, conn, t, found.names)
-			if pgsession.IsLockTimeout(err) || replication.Reason(err) == repair.ReasonPrivilege { // the other tables may be readable
+			if pgsession.IsLockTimeout(err) || errclass.Reason(err) == repair.ReasonPrivilege { // the other tables may be readable
 				found.err = err
 			} else if err != nil {
 				return err

@@ -9,9 +9,9 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // changedPosition warns about progress that seems to count another column than table.field.position.
@@ -43,7 +43,7 @@ func (n *notes) changedPosition(ctx context.Context, conn *pgx.Conn) error {
 			continue
 		}
 		changed, err := row.CountsRival(ctx, conn, t, rivals[row.OID])
-		if err != nil && replication.Reason(err) != repair.ReasonPrivilege { // the verdict reports a missing privilege
+		if err != nil && errclass.Reason(err) != repair.ReasonPrivilege { // the verdict reports a missing privilege
 			return err
 		}
 		if changed {

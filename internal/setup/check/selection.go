@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/cursor"
@@ -44,7 +45,7 @@ func (n *notes) selection(ctx context.Context, tables *source.Tables) {
 		for _, snapshot := range due {
 			switch err := snapshot.explain(ctx, conn); {
 			case isFaultOfQuery(err):
-				rejection = replication.Configuration.Problem("condition", "the snapshot of %s cannot run: %w; check %s", snapshot.table, err, options)
+				rejection = errclass.Configuration.Problem("condition", "the snapshot of %s cannot run: %w; check %s", snapshot.table, err, options)
 				return nil
 			case err != nil:
 				return fmt.Errorf("plan the snapshot of %s: %w", snapshot.table, err)

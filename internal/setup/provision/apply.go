@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -144,7 +145,7 @@ func (r *runner) checkComplete(plan *Plan) error {
 			if change.Kind != Grant || r.outcomes[change] != applied {
 				continue
 			}
-			err := replication.Configuration.Problem(repair.ReasonPrivilege, "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice())
+			err := errclass.Configuration.Problem(repair.ReasonPrivilege, "role %s was not allowed to %s; %s", r.conn.Config().User, change.Text, adminAdvice())
 			switch {
 			case change.isRequired():
 				return err
@@ -192,7 +193,7 @@ func (r *runner) plan(ctx context.Context) (*Plan, error) {
 		return NewPlan(r.config, facts)
 	}
 	role := r.conn.Config().User
-	err = replication.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice())
+	err = errclass.Configuration.Problem(repair.ReasonPrivilege, "role %s cannot read all rows of %s; %s", role, r.config.Script.Progress, adminAdvice())
 	// No change can be planned without those rows. But a deployment may repeat the setup as a program's own role, and
 	// a stream works without its progress. So the verdict that follows the plan decides whether that is a failure.
 	ownRole := role == r.config.Relay.Name || role == r.config.Pruner.Name
@@ -326,14 +327,14 @@ func explain(err error) error {
 	case !ok:
 		return err
 	case pg.Code == lockNotAvailable:
-		return replication.Transient.Problem("lock", "another transaction holds a lock that the setup needs; %s again when it has ended",
+		return errclass.Transient.Problem("lock", "another transaction holds a lock that the setup needs; %s again when it has ended",
 			repair.RunSetup())
 	case pg.Code == insufficientPrivilege:
-		return replication.Configuration.Problem(repair.ReasonPrivilege, "%s; %s", pg.Message, adminAdvice())
+		return errclass.Configuration.Problem(repair.ReasonPrivilege, "%s; %s", pg.Message, adminAdvice())
 	case pg.Hint != "":
-		return replication.Configuration.Problem("setup", "%s. %s", pg.Message, pg.Hint)
-	case replication.ClassOf(err) == replication.Transient:
+		return errclass.Configuration.Problem("setup", "%s. %s", pg.Message, pg.Hint)
+	case errclass.Of(err) == errclass.Transient:
 		return err
 	}
-	return replication.Configuration.Problem("setup", "%w", err)
+	return errclass.Configuration.Problem("setup", "%w", err)
 }

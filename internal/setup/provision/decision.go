@@ -3,7 +3,7 @@ package provision
 import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
-	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // Whether a problem fails the setup or only causes a warning is decided here, both for the plan and for the
@@ -96,7 +96,7 @@ func Classify(p source.Problem, cause error, tables *source.Tables) Defect {
 		return NoSlotRecovery
 	case p.Effect == source.Risky:
 		return SuspectedRisk
-	case replication.Reason(cause) == repair.ReasonTableUnnamed:
+	case errclass.Reason(cause) == repair.ReasonTableUnnamed:
 		return UnlistedTable
 	}
 	return Harmless

@@ -9,8 +9,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 func TestDecide(t *testing.T) {
@@ -38,7 +38,7 @@ func TestDecide(t *testing.T) {
 
 func TestClassify(t *testing.T) {
 	t.Parallel()
-	unlisted := replication.Configuration.Problem(repair.ReasonTableUnnamed, "not listed")
+	unlisted := errclass.Configuration.Problem(repair.ReasonTableUnnamed, "not listed")
 	for _, c := range []struct {
 		problem source.Problem
 		tables  *source.Tables

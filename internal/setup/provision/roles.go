@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
-	"github.com/outbox-relay/outbox-relay/replication"
 )
 
 // planRoles creates the missing logins. An existing role keeps its password.
@@ -53,7 +53,7 @@ func (p *planner) allowReplication(roleName string) {
 		change, sql = "grant "+p.replicationGroup+" to "+roleName, "GRANT "+p.replicationGroup+" TO "+pgsession.Quote(roleName)
 	}
 	step := &Step{ifDenied: &repair.Problem{
-		Err: replication.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION. Only a superuser can grant it or, "+
+		Err: errclass.Configuration.Problem(repair.ReasonPrivilege, "role %s needs REPLICATION. Only a superuser can grant it or, "+
 			"since PostgreSQL 16, an administrator who has it and ADMIN OPTION on the role; "+
 			"Aiven has the switch pg_allow_replication for it. Alternatively, %s, use %s", roleName, repair.IfRowsAreKept, repair.Setting("mode", "polling")),
 		SQL: []string{sql},
