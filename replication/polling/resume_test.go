@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
+	"github.com/outbox-relay/outbox-relay/replication/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication/polling"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
-	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
+	"github.com/outbox-relay/outbox-relay/replication/checkpoint"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/progress/checkpoint"
 	"github.com/outbox-relay/outbox-relay/replication"
+	"github.com/outbox-relay/outbox-relay/replication/checkpoint"
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 )
 

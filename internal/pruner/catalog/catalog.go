@@ -2,7 +2,7 @@
 // partitions. It changes nothing but a slot's stamp (Stamp). Most questions are statements of their own, because the order in
 // which they are answered is a part of the proof.
 //
-// Errors that only a person or another configuration can mend are replication.Problems; the others may pass.
+// Errors that only a person or another configuration can mend are errclass.Problems; the others may pass.
 package catalog
 
 import (

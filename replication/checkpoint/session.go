@@ -1,6 +1,8 @@
 // Package checkpoint keeps the progress rows current while a relay streams the WAL. From them,
 // it switches between the modes and recovers a lost slot.
 //
+// It is not meant for applications, which embed the relay with package outboxrelay.
+//
 // Breaking any of these invariants loses events:
 //
 //  1. A position enters a cursor only because its row was acknowledged. The exceptions are taken on
