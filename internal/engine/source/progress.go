@@ -14,8 +14,10 @@ type Progress struct {
 	Done            float64   `json:"done,omitempty"`         // from 0 to 1; absent if unknown
 	SecondsLeft     float64   `json:"seconds_left,omitempty"` // at the average rate so far
 
-	ExpectedRows int64 `json:"-"` // estimated size of a snapshot
-	BytesLeft    int64 `json:"-"` // of a backlog
+	ExpectedRows int64 `json:"rows_expected,omitempty"` // estimated size of a snapshot
+
+	BytesLeft      int64   `json:"bytes_left,omitempty"`       // unread WAL of a backlog
+	BytesPerSecond float64 `json:"bytes_per_second,omitempty"` // the average rate at which it shrinks
 }
 
 // progressMeter publishes and logs a Progress.
@@ -37,12 +39,17 @@ func (p *progressMeter) publish(progress *Progress) {
 
 func (p *progressMeter) clear() { p.publish(nil) }
 
+// elapsedSeconds is never 0, so that rates can be divided by it.
+func (p *progressMeter) elapsedSeconds(now time.Time) float64 {
+	return max(now.Sub(p.Since), time.Millisecond).Seconds()
+}
+
 // minDone is the fraction from which the remaining time can be estimated.
 const minDone = 0.001
 
 // update records the events so far and the completed fraction, or 0 if that is unknown.
 func (p *progressMeter) update(now time.Time, events uint64, done float64) {
-	seconds := max(now.Sub(p.Since), time.Millisecond).Seconds()
+	seconds := p.elapsedSeconds(now)
 	p.Events, p.EventsPerSecond = events, float64(events)/seconds
 	p.Done, p.SecondsLeft = 0, 0
 	if done >= minDone {
@@ -96,6 +103,7 @@ func (b *backlogMeter) sample(now time.Time, unread int64, events uint64, waitin
 	events -= b.initialEvents
 	advanced := events > b.Events
 	b.peakBytes, b.BytesLeft = max(b.peakBytes, unread), unread
+	b.BytesPerSecond = float64(b.peakBytes-unread) / b.elapsedSeconds(now)
 	b.update(now, events, 1-float64(unread)/float64(b.peakBytes))
 	wasNearEnd := b.nearEnd
 	b.nearEnd = unread < backlogEndBytes

@@ -27,7 +27,7 @@ func TestBacklogProgressIsPublishedAndLogged(t *testing.T) {
 	for left := int64(1000); left >= 800; left -= 50 {
 		sample(left<<20, 5000)
 	}
-	want := Progress{Since: began, Events: 20000, EventsPerSecond: 1000, Done: 0.2, SecondsLeft: 80, BytesLeft: 800 << 20}
+	want := Progress{Since: began, Events: 20000, EventsPerSecond: 1000, Done: 0.2, SecondsLeft: 80, BytesLeft: 800 << 20, BytesPerSecond: 10 << 20}
 	if diff := cmp.Diff(want, *b.board.read().progress, cmp.Comparer(func(a, b float64) bool { return a-b < 1e-6 && b-a < 1e-6 })); diff != "" {
 		t.Error(diff)
 	}

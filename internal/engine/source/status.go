@@ -76,12 +76,11 @@ type Catalog struct {
 
 // Lag is how far the slot is behind the server.
 type Lag struct {
-	ReceivedBytes  int64     `json:"received_bytes"`
-	ConfirmedBytes int64     `json:"confirmed_bytes"`
-	RetainedBytes  int64     `json:"retained_bytes"`
-	XminAge        int64     `json:"xmin_age"`
-	Seconds        float64   `json:"seconds"` // age of the oldest unacknowledged event; set by package health
-	SampledAt      time.Time `json:"sampled_at"`
+	ReceivedBytes  int64   `json:"received_bytes"`
+	ConfirmedBytes int64   `json:"confirmed_bytes"`
+	RetainedBytes  int64   `json:"retained_bytes"`
+	XminAge        int64   `json:"xmin_age"`
+	Seconds        float64 `json:"seconds"` // age of the oldest unacknowledged event; set by package health
 }
 
 // Polling is the backlog in the outbox tables.
@@ -165,7 +164,6 @@ func (v *view) describeSlot(s *Status) {
 		ConfirmedBytes: sample.Facts.Unconfirmed(),
 		RetainedBytes:  sample.Facts.Retained(),
 		XminAge:        slot.XminAge,
-		SampledAt:      sample.At,
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 )
 
 // jsonPaths returns the path of every leaf field of a type's JSON encoding.
@@ -40,20 +38,5 @@ func TestEveryStatusFieldIsDocumented(t *testing.T) {
 		if !strings.Contains(string(page), "`"+path+"`") {
 			t.Errorf("docs/metrics.md does not describe %s", path)
 		}
-	}
-}
-
-func TestLegacyFields(t *testing.T) {
-	t.Parallel()
-	status := streamingRelay(time.Now()).now
-	status.Progress = &source.Progress{Events: 5, ExpectedRows: 20}
-	got := newLegacyFields(&status)
-	if !got.KafkaConnected || got.LastAck.IsZero() || got.Backlog != nil || *got.Snapshot != (legacySnapshot{Rows: 5, RowsExpected: 20}) {
-		t.Errorf("during a snapshot: %+v", got)
-	}
-	status.Progress = &source.Progress{BytesLeft: 100, SecondsLeft: 4}
-	got = newLegacyFields(&status)
-	if got.Snapshot != nil || *got.Backlog != (legacyBacklog{BytesLeft: 100, BytesPerSecond: 25, SecondsLeft: 4}) {
-		t.Errorf("during a backlog: %+v", got)
 	}
 }

@@ -99,7 +99,6 @@ type answer struct {
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started"`
 	health.Status
-	legacyFields
 	Warnings warnings `json:"warnings"`
 	Samples  []sample `json:"samples,omitempty"`
 }
@@ -119,7 +118,6 @@ func (p *Page) Status(r *http.Request) any {
 	if since, err := strconv.ParseInt(r.FormValue("since"), 10, 64); err == nil {
 		a.Samples = p.samples.after(now, since)
 	}
-	a.legacyFields = newLegacyFields(&a.Status)
 	a.Summary = describe(&a.Status, now)
 	return a
 }
