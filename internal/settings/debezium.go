@@ -8,7 +8,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
@@ -108,17 +107,6 @@ func (s *Settings) OverruledImports() map[string]string {
 // Imported returns the result of importing Debezium's configuration.
 func (s *Settings) Imported() debezium.Result {
 	result := s.imported.result
-	result.Warnings = slices.Concat(result.Warnings, s.serverWarnings(), s.tlsWarnings())
+	result.Warnings = slices.Concat(result.Warnings, s.serverWarnings())
 	return result
-}
-
-// tlsWarnings points out that database.url replaces a connector's address, but not its weaker TLS mode.
-// Changing that could stop a running relay at the server's certificate.
-func (s *Settings) tlsWarnings() []string {
-	mode := s.Database.StricterModeInURL()
-	if mode == "" || !s.imported.supplied(s.Set, "database.sslmode") {
-		return nil
-	}
-	return []string{fmt.Sprintf("the connector's database.sslmode=%s overrides the stricter sslmode in %s; set %s",
-		s.Database.SSLMode, repair.Option("database.url"), repair.Setting("database.sslmode", mode))}
 }

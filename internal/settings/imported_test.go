@@ -30,26 +30,6 @@ func TestHeartbeatTableIsExcludedFromPatterns(t *testing.T) {
 	}
 }
 
-func TestConnectorsWeakerSSLModeIsAnnounced(t *testing.T) {
-	t.Parallel()
-	const url, advice = "-database.url=postgres://relay@db/shop?sslmode=", "set -database.sslmode verify-full"
-	connector := connectorFlag(t, "database.sslmode=require")
-	for _, test := range []struct {
-		args  []string
-		warns bool
-	}{
-		{[]string{connector, url + "verify-full"}, true},
-		{[]string{connector, url + "verify-full", "-database.sslmode=verify-full"}, false},
-		{[]string{connector, url + "disable"}, false},
-		{[]string{connector}, false},
-	} {
-		warnings := strings.Join(mustParseArgs(t, test.args...).Imported().Warnings, "\n")
-		if strings.Contains(warnings, advice) != test.warns {
-			t.Errorf("%v: got the warnings %q, want one about the TLS mode: %t", test.args, warnings, test.warns)
-		}
-	}
-}
-
 func TestImportedExactlyOnceCanBeOverridden(t *testing.T) {
 	t.Parallel()
 	connector := connectorFlag(t, "exactly.once.support=required")

@@ -132,8 +132,29 @@ func TestDatabaseCredentials(t *testing.T) {
 			flags: []string{"database.auth", "aws-iam"}},
 		{name: "custom connection factory", options: []string{"database.connection.factory.class", "com.example.Factory"}, says: "!Java classes are not supported"},
 		{name: "driver tuning", options: []string{"database.socketTimeout", "30"}},
-		{name: "ssl", options: []string{"database.ssl", "true"}, says: "^set -database.sslmode=verify-full"},
 		{name: "other driver property", options: []string{"database.targetServerType", "primary"}, says: "^JDBC driver property"},
 		{name: "typo", options: []string{"database.hostnme", "db"}, says: "?did you mean database.hostname?"},
+	})
+}
+
+func TestDriverPropertiesThatProtectTheLogin(t *testing.T) {
+	t.Parallel()
+	mode := func(want string) []string { return []string{"database.sslmode", want} }
+	run(t, []example{
+		{name: "ssl", options: []string{"database.ssl", "true"}, flags: mode("verify-full")},
+		{name: "driver's ssl", options: []string{"driver.ssl", "TRUE"}, flags: mode("verify-full")},
+		{name: "ssl off", options: []string{"database.ssl", "false"}, flags: mode("(unset)")},
+		{name: "ssl from a missing variable", options: []string{"database.ssl", "${env:MISSING}"}, flags: mode("(lacks)")},
+		{name: "ssl without validation", options: []string{"database.ssl", "true", "database.sslfactory", "org.postgresql.ssl.NonValidatingFactory"}, flags: mode("require")},
+		{name: "ssl with its mode", options: []string{"database.ssl", "true", "database.sslmode", "require"}, flags: mode("require")},
+		{name: "ssl beside prefer", options: []string{"database.ssl", "true", "database.sslmode", "prefer"}, flags: mode("require")},
+		{name: "driver's mode", options: []string{"driver.sslmode", "verify-ca"}, flags: mode("verify-ca")},
+		{name: "driver's stricter mode", options: []string{"database.sslmode", "prefer", "driver.sslmode", "verify-full"}, flags: mode("verify-full")},
+		{name: "driver's weaker mode", options: []string{"database.sslmode", "verify-full", "driver.sslmode", "prefer"}, flags: mode("verify-full")},
+		{name: "channel binding", options: []string{"database.channelBinding", "require"}, says: "!channel_binding=require"},
+		{name: "optional channel binding", options: []string{"database.channelBinding", "prefer"}, says: "^JDBC driver property"},
+		{name: "authentication method", options: []string{"driver.requireAuth", "scram-sha-256"}, says: "!require_auth=scram-sha-256"},
+		{name: "GSS encryption", options: []string{"database.gssEncMode", "require"}, says: "!-config.ignore=database.gssEncMode"},
+		{name: "socket factory", options: []string{"database.socketFactory", "com.example.Factory"}, says: "!is not supported"},
 	})
 }

@@ -117,6 +117,7 @@ func (im *importer) run() {
 	}
 	im.readProviders()
 	im.readConnector()
+	im.readSSLMode()
 	im.read(im.router.options, Router)
 	im.setDefaults()
 	im.readConverters()

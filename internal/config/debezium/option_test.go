@@ -46,8 +46,9 @@ What the relay does with the options of a Debezium configuration that it imports
 - **Unsupported**: the option changes records or connections in a way that the relay cannot reproduce. The relay exits with code 2 and names the option to set instead.
 - **Not needed**: the option has no effect on the records.
 
-Debezium passes other ` + "`database.*` and `driver.*`" + ` keys to the JDBC driver. The relay imports the TLS files and mode, skips driver tuning,
-and warns about the rest. Unknown keys are listed with a suggestion; ` + "`-config.strict`" + ` rejects them.
+Debezium passes other ` + "`database.*` and `driver.*`" + ` keys to the JDBC driver. The relay imports the TLS files and mode, and ` + "`ssl=true`" + `.
+It rejects the other properties that protect the login: ` + "`channelBinding=require` and `requireAuth`, unless `-database.url` has them too,\n`gssEncMode=require` and `socketFactory`" + `. It skips driver tuning, and warns about the rest.
+Unknown keys are listed with a suggestion; ` + "`-config.strict`" + ` rejects them.
 `
 
 // TestDocument compares the table of options in the documentation with the registry, or writes it.

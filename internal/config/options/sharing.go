@@ -65,6 +65,16 @@ func (s *Set) RecordShared(names []string) {
 	}
 }
 
+// RecordSharedPart is RecordShared for an option whose value may also come from a part of the shared option whole.
+func (s *Set) RecordSharedPart(name, value, whole string) {
+	o := s.byName[name]
+	for _, line := range s.bothLines {
+		if (line.Name == whole && o.source.Kind == Default) || (line.Name == name && line.Text == value) {
+			o.text, o.source = value, line.Source
+		}
+	}
+}
+
 // FromSharedFile reports whether the option's value comes from a file that also configures the other program.
 func (s *Set) FromSharedFile(name string) bool { return s.Source(name).Shared }
 

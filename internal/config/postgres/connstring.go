@@ -56,6 +56,12 @@ func parseConnString(text string) (connString, error) {
 	return c.withDriverTLS(), nil
 }
 
+// HasParameter reports whether a connection string, in any supported format, gives one of libpq's parameters that value.
+func HasParameter(text, name, value string) bool {
+	parsed, err := parseConnString(text)
+	return err == nil && parsed.parameters()[name] == value
+}
+
 func checkParameter(name, value string) error {
 	switch lower := strings.ToLower(name); {
 	case !parameterName.MatchString(name) && !isDriverParameter(name):

@@ -34,6 +34,7 @@ func isDriverParameter(name string) bool {
 
 // driverTLS maps other drivers' TLS parameters to sslmode. An empty mode asks for nothing.
 var driverTLS = map[string]string{
+	"ssl=true":                       "require",
 	"ssl=1":                          "require",
 	"ssl=require":                    "require",
 	"ssl=verify-ca":                  "verify-ca",
@@ -48,16 +49,18 @@ var driverTLS = map[string]string{
 	"gssencmode=prefer":              "",
 }
 
-// withDriverTLS applies those parameters. An explicit sslmode wins, except that sslaccept adds verification to it.
+// withDriverTLS sets sslmode to the strictest mode that it and those parameters ask for. Because sslaccept only
+// says how to verify a TLS connection, it does not override disable.
 func (c connString) withDriverTLS() connString {
 	parameters := c.parameters()
-	for _, name := range []string{"ssl", "sslaccept"} {
-		mode, explicit := driverTLS[name+"="+parameters[name]], parameters["sslmode"]
-		if mode != "" && (explicit == "" || name == "sslaccept" && explicit != "disable") {
-			c = c.with(map[string]string{"sslmode": mode})
-		}
+	mode := StricterSSLMode(parameters["sslmode"], driverTLS["ssl="+parameters["ssl"]])
+	if parameters["sslmode"] != "disable" {
+		mode = StricterSSLMode(mode, driverTLS["sslaccept="+parameters["sslaccept"]])
 	}
-	return c
+	if mode == "" || parameters["ssl"]+parameters["sslaccept"] == "" {
+		return c
+	}
+	return c.with(map[string]string{"sslmode": mode}) // also if it is unchanged, because pgx lets a later ssl=true replace it
 }
 
 // dropDriverParameters keeps pgx from sending them to the server, which would reject the connection.

@@ -31,9 +31,11 @@ func (i Inheritance) Role() (options []string) {
 // one that would apply otherwise, so that sslmode=disable for one server does not turn TLS off for another.
 func (i Inheritance) TLS() (options []string) {
 	ownMode := i.Own.namesSSLMode()
+	from, root := i.From.parameters(), i.From.SSLRootCert
 	trial := *i.Own
-	if trial.SSLMode = i.From.SSLMode; !ownMode && trial.protection() > i.Own.protection() {
+	if trial.SSLMode = from["sslmode"]; !ownMode && trial.protection() > i.Own.protection() {
 		*i.Own, options = trial, append(options, "database.sslmode")
+		root = from["sslrootcert"] // a CA in the other program's URL is copied only with the mode that needs it
 	}
 	_, ownRoot := i.Own.parameters()["sslrootcert"]
 	if ownRoot || i.Given("database.sslrootcert") || os.Getenv("PGSSLROOTCERT") != "" {
@@ -44,15 +46,10 @@ func (i Inheritance) TLS() (options []string) {
 		return options
 	}
 	trial = *i.Own
-	if trial.SSLRootCert = i.From.SSLRootCert; trial.protection() > mayBePlaintext {
+	if trial.SSLRootCert = root; trial.protection() > mayBePlaintext {
 		*i.Own, options = trial, append(options, "database.sslrootcert")
 	}
 	return options
-}
-
-// LosesTLS reports that the other program's URL asks for more protection than this program has or has chosen.
-func (i Inheritance) LosesTLS() bool {
-	return i.From.namesSSLMode() && !i.Own.namesSSLMode() && i.From.protection() > i.Own.protection()
 }
 
 // Credentials copies each kind of credential that the program lacks, if both programs have the same role. It skips

@@ -73,6 +73,9 @@ func JDBCProperty(name string) (known, tuning bool) {
 	return tuning || name == "ssl" || libpqNames[name] != "" || slices.Contains(unsupportedProperties, name), tuning
 }
 
+// LibpqName returns libpq's parameter for a property of the JDBC driver, or "" if it has none.
+func LibpqName(property string) string { return libpqNames[property] }
+
 // fromJDBC converts jdbc:postgresql://host/database?properties and jdbc:postgresql:database.
 func fromJDBC(text string) (string, error) {
 	rest, found := strings.CutPrefix(text, "jdbc:postgresql:")
@@ -121,12 +124,8 @@ func toLibpq(properties map[string]string) (map[string]string, error) {
 			return nil, fmt.Errorf("the JDBC parameter %s is not supported; remove it, and configure TLS with sslmode and sslrootcert", name)
 		}
 	}
-	// Unlike libpq's ssl=true, the driver's verifies the server.
-	if ssl, set := properties["ssl"]; set && (ssl == "" || strings.EqualFold(ssl, "true")) && parameters["sslmode"] == "" {
-		parameters["sslmode"] = "verify-full"
-		if strings.HasSuffix(properties["sslfactory"], "NonValidatingFactory") {
-			parameters["sslmode"] = "require"
-		}
+	if mode := JDBCSSLMode(properties); mode != "" {
+		parameters["sslmode"] = mode
 	}
 	return parameters, nil
 }

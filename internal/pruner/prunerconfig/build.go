@@ -28,8 +28,4 @@ func (s *Settings) LogNotices(log zerolog.Logger) {
 	if _, shared := s.set.PeerValue("batch.size"); shared && s.Prune.BatchSize == 0 {
 		log.Info().Msg("batch.size in a shared file is the relay's, in bytes; to limit the rows per transaction, set " + sharedfile.Prefix + "batch.size")
 	}
-	if s.losesTLS {
-		log.Warn().Msg("the pruner has its own database.url, so the sslmode in the relay's URL does not apply to it; " +
-			"add sslmode and sslrootcert to the pruner's URL, or set database.sslmode for both programs")
-	}
 }

@@ -24,8 +24,11 @@ func (s *Settings) completeOwnURL() error {
 	if prefixed := url.Key != ""; !prefixed { // pruner.database.url has never been combined with the relay's database.user
 		s.set.RecordShared(inherit.Role())
 	}
-	s.set.RecordShared(inherit.TLS())
+	copied := inherit.TLS()
+	values := map[string]string{"database.sslmode": s.Database.SSLMode, "database.sslrootcert": s.Database.SSLRootCert}
+	for _, name := range copied {
+		s.set.RecordSharedPart(name, values[name], "database.url")
+	}
 	s.set.RecordShared(inherit.Credentials())
-	s.losesTLS = inherit.LosesTLS()
 	return nil
 }

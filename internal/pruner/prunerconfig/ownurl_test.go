@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rs/zerolog"
-
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/test/harness/certs"
 )
@@ -205,20 +203,24 @@ func TestURLWithoutARoleKeepsTheSharedOne(t *testing.T) {
 	}
 }
 
-func TestWarnsThatTheTLSInTheRelaysURLDoesNotApply(t *testing.T) {
+func TestOwnURLKeepsTheTLSOfTheRelaysURL(t *testing.T) {
 	t.Parallel()
-	const inURL = "database.url=postgres://relay@db/shop?sslmode=verify-full\n"
-	for lines, want := range map[string]bool{
-		inURL + "pruner.database.url=postgres://cleaner@db/shop":                                    true,
-		inURL + "pruner.database.url=postgres://cleaner@db/shop?sslmode=require":                    false,
-		inURL + "pruner.database.user=cleaner":                                                      false,
-		relayLines + "pruner.database.url=postgres://cleaner@db/shop":                               false,
-		relayLines + "database.sslmode=verify-full\npruner.database.url=postgres://cleaner@db/shop": false,
+	certificate, _ := writeKeyPair(t)
+	const own = "postgres://cleaner@pooler/shop"
+	for _, test := range []struct{ query, url, wantMode, wantRoot string }{
+		{"sslmode=verify-full&sslrootcert=" + certificate, own, "verify-full", certificate},
+		{"sslmode=require", own, "require", ""},
+		{"sslmode=verify-full&sslrootcert=/missing", own + "?sslmode=require", "require", ""},
+		{"sslmode=disable", own, "prefer", ""},
 	} {
-		var log strings.Builder
-		mustParseFiles(t, lines).LogNotices(zerolog.New(&log))
-		if strings.Contains(log.String(), "sslmode") != want {
-			t.Errorf("%q: logged %q", lines, log.String())
+		for way, s := range withOwnURL(t, "database.url=postgres://relay@db/shop?"+test.query, test.url) {
+			if mode := tlsOf(t, s); mode != test.wantMode || s.set.Text("database.sslrootcert") != test.wantRoot {
+				t.Errorf("%s, %s beside %s: sslmode %s with the CA option %q", way, test.url, test.query, mode, s.set.Text("database.sslrootcert"))
+			}
+			// Otherwise the command that -config.print writes would connect without TLS.
+			if printed := s.set.Text("database.sslmode"); printed != s.Database.SSLMode {
+				t.Errorf("%s, %s beside %s: the effective configuration has the sslmode %q", way, test.url, test.query, printed)
+			}
 		}
 	}
 }

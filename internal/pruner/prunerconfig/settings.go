@@ -45,7 +45,6 @@ type Settings struct {
 	slots          []string
 	publications   []string
 	dropPartitions bool
-	losesTLS       bool // the relay's URL asks for more TLS than the pruner's own
 }
 
 // Declare names every option once: its group, default and help.
