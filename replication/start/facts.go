@@ -51,6 +51,7 @@ type Facts struct {
 	withSchema   []string             // see dbstate.WithSchema; read only if no table is chosen
 	ignored      []Table              // published for a relay that has only messages, and not known to have been relayed by it
 	shardSlots   dbstate.ShardSlots   // Watch does not read them
+	drainsShard  bool                 // see readDraining
 	except       exceptClause
 	failover     failoverFacts
 	replay       replayFacts
@@ -96,7 +97,7 @@ func Read(ctx context.Context, conn *pgx.Conn, cfg *Config) (*Facts, error) {
 type factReader func(*Facts, context.Context, *pgx.Conn, *Config) error
 
 // streamFacts are what a running stream depends on, besides the catalog.
-var streamFacts = []factReader{(*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots}
+var streamFacts = []factReader{(*Facts).readDraining, (*Facts).readFailover, (*Facts).readReplay, (*Facts).readSlots}
 
 // readFacts reads the server's settings, the publication and the tables, and then runs more.
 func readFacts(ctx context.Context, conn *pgx.Conn, cfg *Config, timeout time.Duration, more ...factReader) (*Facts, error) {
@@ -138,11 +139,6 @@ func (f *Facts) readServer(ctx context.Context, conn *pgx.Conn, _ *Config) error
 	}
 	f.Senders.Most, f.Slots.Most = f.number("max_wal_senders"), f.number("max_replication_slots")
 	return nil
-}
-
-func (f *Facts) readShardSlots(ctx context.Context, conn *pgx.Conn, cfg *Config) (err error) {
-	f.shardSlots, err = dbstate.ReadShardSlots(ctx, conn, cfg.Slot)
-	return err
 }
 
 // number is a setting, or 0 if it is none.

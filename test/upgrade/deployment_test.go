@@ -17,6 +17,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
@@ -67,10 +68,17 @@ type deployment struct {
 	brokerDown atomic.Bool
 }
 
+// rowFilterMajor is the first version of PostgreSQL on which shards could run.
+const rowFilterMajor = 15
+
 func newDeployment(t *testing.T) *deployment {
 	t.Helper()
-	const rowFilterMajor = 15
-	d := &deployment{DB: pgtest.CreateDB(t, pgtest.SharedSince(t, rowFilterMajor)), slot: "relay_" + strings.ToLower(rand.Text()[:12])}
+	return newDeploymentOn(t, pgtest.SharedSince(t, rowFilterMajor))
+}
+
+func newDeploymentOn(t *testing.T, server *pgserver.Server) *deployment {
+	t.Helper()
+	d := &deployment{DB: pgtest.CreateDB(t, server), slot: "relay_" + strings.ToLower(rand.Text()[:12])}
 	d.committed = "outbox"
 	if err := load.CreateTable(t.Context(), d.DSN); err != nil {
 		t.Fatal(err)

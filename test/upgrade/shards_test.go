@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -8,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
@@ -18,6 +21,8 @@ import (
 const (
 	shardCount     = 2
 	shardMigration = "docs/upgrading.md#replacing-shards-with-one-slot"
+	// versionOrder sorts a snapshot of the test's outbox, which has no position column.
+	versionOrder = "-snapshot.order.by=(payload->>'version')::bigint"
 )
 
 // The commands of the migration, in the order of the manual.
@@ -25,6 +30,7 @@ const (
 	createOneSlot = iota
 	drainShard
 	dropDrainedShards
+	setUpOneSlot
 )
 
 func shardSuffix(index int) string { return fmt.Sprintf("_%d_of_%d", index, shardCount) }
@@ -50,36 +56,78 @@ func (d *deployment) migrationCommand(t *testing.T, step int) string {
 	return strings.NewReplacer("\n   ", "\n", "slot=outbox_relay", "slot="+d.slot, "slot.name outbox_relay", "slot.name "+d.slot).Replace(command)
 }
 
-func (d *deployment) runMigrationScript(t *testing.T, step int) {
+func (d *deployment) tryMigrationScript(t *testing.T, step int) (output string, _ error) {
 	t.Helper()
 	need.Tool(t, "psql")
 	script := exec.CommandContext(t.Context(), "sh", "-c", d.migrationCommand(t, step))
 	script.Env = append(script.Environ(), "ADMIN_URL="+d.DSN)
-	if out, err := script.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	out, err := script.CombinedOutput()
+	return string(out), err
+}
+
+func (d *deployment) runMigrationScript(t *testing.T, step int) {
+	t.Helper()
+	if output, err := d.tryMigrationScript(t, step); err != nil {
+		t.Fatalf("%v\n%s", err, output)
 	}
 }
 
-func (d *deployment) drainShard(t *testing.T, index int) {
+// migrationOptions returns the options that a command of the manual adds to the configuration file.
+func (d *deployment) migrationOptions(t *testing.T, step int) string {
 	t.Helper()
-	_, options, _ := strings.Cut(d.migrationCommand(t, drainShard), "outbox.conf")
-	relay := d.relay(t, current(t), strings.Fields(strings.ReplaceAll(options, shardSuffix(0), shardSuffix(index)))...).Streaming(t)
+	_, options, _ := strings.Cut(d.migrationCommand(t, step), "outbox.conf")
+	return options
+}
+
+func (d *deployment) drainingRelay(t *testing.T, index int, more ...string) *proctest.Relay {
+	t.Helper()
+	options := strings.ReplaceAll(d.migrationOptions(t, drainShard), shardSuffix(0), shardSuffix(index))
+	return d.relay(t, current(t), append(strings.Fields(options), more...)...)
+}
+
+// drainShard also requires that nothing advises publishing the table to the shard again.
+func (d *deployment) drainShard(t *testing.T, index int, more ...string) {
+	t.Helper()
+	relay := d.drainingRelay(t, index, more...).Streaming(t)
+	relay.AwaitReady(t)
 	d.AwaitConfirmed(t, d.slot+shardSuffix(index), nil)
 	d.stop(t, relay)
+	check := d.drainingRelay(t, index, "-check")
+	check.MustEnd(t, 0)
+	if output := relay.Stderr() + check.Stdout(); strings.Contains(output, "ALTER PUBLICATION") {
+		t.Errorf("the draining relay advises a change of the publication:\n%s", output)
+	}
 }
 
-// migrate follows the manual. It also tries to drop each shard's slot too early.
-func (d *deployment) migrate(t *testing.T) {
+// finishMigration follows the manual from the step that drops the drained slots.
+func (d *deployment) finishMigration(t *testing.T) {
 	t.Helper()
-	d.runMigrationScript(t, createOneSlot)
-	for index := range shardCount {
-		d.runMigrationScript(t, dropDrainedShards)
-		d.relay(t, current(t)).MustEnd(t, exitIntervention, d.slot+shardSuffix(index), shardMigration)
-		d.drainShard(t, index)
-	}
 	d.runMigrationScript(t, dropDrainedShards)
+	for index := range shardCount {
+		d.Exec(t, "DROP PUBLICATION outbox_relay"+shardSuffix(index))
+	}
+	d.relay(t, current(t), strings.Fields(d.migrationOptions(t, setUpOneSlot))...).MustEnd(t, 0)
 	d.relay(t, current(t)).Streaming(t).AwaitReady(t)
 	d.requireSlots(t, d.slot)
+}
+
+// requireShardKept tries to drop a shard's slot too early.
+func (d *deployment) requireShardKept(t *testing.T, index int) {
+	t.Helper()
+	d.runMigrationScript(t, dropDrainedShards)
+	d.relay(t, current(t)).MustEnd(t, exitIntervention, d.slot+shardSuffix(index), shardMigration)
+}
+
+// migrate follows the manual. It also tries each step too early.
+func (d *deployment) migrate(t *testing.T) {
+	t.Helper()
+	d.drainingRelay(t, 0).MustEnd(t, exitConfiguration, "do not remove the filter", shardMigration)
+	d.runMigrationScript(t, createOneSlot)
+	for index := range shardCount {
+		d.requireShardKept(t, index)
+		d.drainShard(t, index)
+	}
+	d.finishMigration(t)
 }
 
 // The slots are those of shards only by their names. The pruner would otherwise have a proof, and delete the rows.
@@ -127,10 +175,91 @@ func TestMigrationRecoversAbandonedShards(t *testing.T) {
 	d.requireDelivered(t)
 }
 
+func TestMigrationRefusesWhileShardHasNoSlot(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.runShards(t)
+	d.writeEvents(t)
+	d.Exec(t, `SELECT pg_drop_replication_slot($1)`, d.slot+shardSuffix(1))
+	if output, err := d.tryMigrationScript(t, createOneSlot); err == nil || !strings.Contains(output, "shard 1_of_2 is missing") {
+		t.Fatalf("the script ends with %v:\n%s", err, output)
+	}
+	d.requireSlots(t, d.slot+shardSuffix(0))
+
+	shard := []string{"-shard.index=1", "-shard.count=2", versionOrder}
+	refused := d.relay(t, released(t, release.Previous), shard...)
+	refused.MustEnd(t, exitIntervention)
+	d.stop(t, d.relay(t, released(t, release.Previous), append(shard, printed.Options(t, refused.LastError(t))...)...).Streaming(t))
+	d.migrate(t)
+	d.requireDelivered(t)
+}
+
+func TestMigrationResendsEventsOfLostShardSlot(t *testing.T) {
+	t.Parallel()
+	d := newDeploymentOn(t, pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, rowFilterMajor)}))
+	d.runShards(t)
+	d.writeEvents(t)
+	d.invalidateSlots(t)
+	d.runMigrationScript(t, createOneSlot)
+	for index := range shardCount {
+		d.repairShard(t, index, exitIntervention, "is lost")
+	}
+	d.finishMigration(t)
+	d.requireDelivered(t)
+}
+
+// invalidateSlots removes the WAL that the server's slots need.
+func (d *deployment) invalidateSlots(t *testing.T) {
+	t.Helper()
+	d.Exec(t, `ALTER SYSTEM SET max_slot_wal_keep_size = 0`)
+	d.Exec(t, `SELECT pg_reload_conf()`)
+	conn := d.Connect(t)
+	wait.Until(t, proctest.Patience, "all slots are lost", func(ctx context.Context) error {
+		if _, err := conn.Exec(ctx, `SELECT pg_logical_emit_message(false, 'filler', ''), pg_switch_wal(); CHECKPOINT`); err != nil {
+			return err
+		}
+		return conn.QueryRow(ctx, `SELECT FROM pg_replication_slots HAVING bool_and(wal_status = 'lost')`).Scan()
+	})
+	d.Exec(t, `ALTER SYSTEM RESET max_slot_wal_keep_size`)
+	d.Exec(t, `SELECT pg_reload_conf()`)
+}
+
+// The unsharded slot is the oldest one here, so the positions alone would let the script drop the shards' slots.
+func TestMigrationFinishesSnapshotOfShard(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.writeEvents(t)
+	d.Exec(t, `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = insert)`)
+	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot+"_early")
+	d.brokerDown.Store(true)
+	old := d.relay(t, released(t, release.Previous), "-shard.index=0", "-shard.count=2", "-snapshot.mode=initial")
+	old.Await(t, 0, "snapshot begins")
+	old.Kill(t)
+	d.stop(t)
+	d.brokerDown.Store(false)
+	d.Exec(t, `SELECT pg_copy_logical_replication_slot($1, $2)`, d.slot+"_early", d.slot)
+	d.Exec(t, `SELECT pg_drop_replication_slot($1)`, d.slot+"_early")
+
+	d.runMigrationScript(t, createOneSlot)
+	for index := range shardCount {
+		d.repairShard(t, index, exitConfiguration, "was not finished")
+	}
+	d.finishMigration(t)
+	d.requireDelivered(t)
+}
+
+// repairShard requires that a shard cannot be skipped, and follows the message of its draining relay.
+func (d *deployment) repairShard(t *testing.T, index, exitCode int, cause string) {
+	t.Helper()
+	refused := d.drainingRelay(t, index)
+	refused.MustEnd(t, exitCode, cause)
+	d.requireShardKept(t, index)
+	d.drainShard(t, index, append(printed.Options(t, refused.LastError(t)), versionOrder)...)
+}
+
 // releaseOlderRows runs the pruner with the remedy that it logs for the rows from before the new slot.
 func (d *deployment) releaseOlderRows(t *testing.T) {
 	t.Helper()
-	d.createPrunerState(t)
 	// A transaction in another test's database can hold a pass back, so both pruners run until they succeed.
 	first := d.pruner(t, current(t), "-interval=1s")
 	warning, err := first.WaitLog(wait.Context(t, proctest.Patience), 0, procs.Contains("without proof of delivery"))

@@ -3,6 +3,7 @@ package dbstate
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -21,7 +22,15 @@ const (
 	ReasonShardSlots = "shards_other"
 )
 
-// ShardSlots are the names of such slots.
+var shardSuffix = regexp.MustCompile(ShardSuffixPattern)
+
+// CutShardSuffix returns the name from which that of a shard's slot or publication was derived.
+func CutShardSuffix(name string) (base string, found bool) {
+	base = shardSuffix.ReplaceAllString(name, "")
+	return base, base != name
+}
+
+// ShardSlots are the names of the slots of shards.
 type ShardSlots []string
 
 // ReadShardSlots finds those of the named relays in this database.
