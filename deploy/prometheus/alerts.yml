@@ -46,7 +46,7 @@ groups:
           description: Events are not being delivered. /readyz and the log give the reason.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelaynotready
 
-      # The term with outbox_relay_ready covers older releases, which do not export outbox_relay_available.
+      # The term with outbox_relay_ready covers a leader that waits behind a bulk job, and is therefore available but not ready.
       - alert: OutboxRelayDegraded
         expr: |
           (

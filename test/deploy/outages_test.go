@@ -138,6 +138,11 @@ func outages() map[string]outage {
 			from:   17,
 			firing: []string{"OutboxRelayDegraded"},
 		},
+		"one of two deployments with the same labels waits behind a bulk job": {
+			series: join(member("a", always, always, never, always), member("b", always, fails, never, always)),
+			from:   17,
+			firing: []string{"OutboxRelayDegraded"},
+		},
 		"a crash loop with lucky scrapes": {
 			series: withShop(target(billing, luckyScrapes("1", "0x9"), luckyScrapes("1", "stale _x9"))),
 			from:   9,
