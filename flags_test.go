@@ -22,7 +22,7 @@ var binaryText = []string{
 	"cmd/", "internal/command/", "internal/verify/", "internal/process/", "internal/setup/check/", "internal/setup/ddl/",
 	"internal/base/repair/", "internal/config/options/", "schema/",
 	"internal/settings/settings.go", "internal/pruner/prunerconfig/settings.go", // the examples of -help
-	"internal/engine/health/gauges.go",                                  // the released help of the metrics
+	"internal/engine/health/gauges.go",                                  // the help of the metrics
 	"internal/engine/relay/resend.go",                                   // -resend
 	"internal/pruner/prune/check.go", "internal/pruner/prune/report.go", // -check and -dry-run
 	"internal/pruner/prune/setup.go", "internal/setup/provision/migration.go", // -print-sql and -print-ddl

@@ -196,7 +196,7 @@ func TestOnlyPgsessionConnects(t *testing.T) {
 }
 
 func TestPublicPackagesNameTheirAudience(t *testing.T) {
-	forApplications := []string{".", "outboxtest", "schema", "schema/inbox", "schema/outbox"}
+	forApplications := []string{".", "outboxtest", "schema/inbox", "schema/outbox"}
 	docs := map[string]string{}
 	for _, s := range readSources(t) {
 		if !strings.Contains(s.path, "internal/") && !strings.HasPrefix(s.path, "cmd/") && !slices.Contains(forApplications, s.dir()) {
@@ -204,8 +204,8 @@ func TestPublicPackagesNameTheirAudience(t *testing.T) {
 		}
 	}
 	for dir, doc := range docs {
-		if !strings.Contains(doc, "not meant for applications") {
-			t.Errorf("the comment of package %s does not say that it is not meant for applications", dir)
+		if !strings.Contains(doc, "can change in any release") {
+			t.Errorf("the comment of package %s does not say that its names can change in any release", dir)
 		}
 	}
 }

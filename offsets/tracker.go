@@ -3,7 +3,8 @@
 // record the broker has acknowledged. It is pure logic: no I/O, no clock, no
 // goroutine.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package offsets
 
 import (

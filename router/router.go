@@ -2,7 +2,8 @@
 // Outbox Event Router would send. It is pure: no I/O, no clock, no goroutine.
 // The producer that sends the records lives below it, in router/kafka.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package router
 
 import (

@@ -1,6 +1,9 @@
 // Package schema says what an outbox row is: the relation that PostgreSQL
 // announces, the columns an outbox needs, and how each column's text becomes
 // the bytes of a Kafka key, header or value. It does no I/O.
+//
+// Applications may use DDL, DDLPartitioned, DDLSequence, DDLInbox, Columns and DefaultColumns.
+// The other names can change in any release.
 package schema
 
 import (

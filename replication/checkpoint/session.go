@@ -1,7 +1,8 @@
 // Package checkpoint keeps the progress rows current while a relay streams the WAL. From them,
 // it switches between the modes and recovers a lost slot.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 //
 // Breaking any of these invariants loses events:
 //

@@ -3,7 +3,8 @@
 // draws from a sequence, which is the order per key if the writers of a key wait for
 // each other before they insert.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 //
 // One row of the progress table stores the acknowledged position, the gaps below it and
 // the leader's lease. The outbox itself is only read. The same row serves as the checkpoint

@@ -6,7 +6,8 @@
 // answer is Stream. What a crash leaves behind is just another set of facts. -check prints
 // the same decision, and the watch over a running relay makes it again every few seconds.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package start
 
 import (

@@ -49,7 +49,7 @@ func (j *judge) replacedSlot() error {
 	cause := errclass.Human.Problem(repair.ReasonSlotLost, "replication slot %q is confirmed to %s, but no relay has read beyond %s: "+
 		"another program recreated, advanced or read the slot, so events may be missing in Kafka",
 		j.cfg.Slot, pglogrepl.LSN(j.Slot.ConfirmedFlushLSN), j.record.Limit)
-	procedure := j.sendAgain(cause, "Only if Debezium or an older release of the relay has delivered those events, "+
+	procedure := j.sendAgain(cause, "Only if another reader, such as Debezium, has delivered those events, "+
 		`or pg_upgrade itself has migrated the slot from PostgreSQL 17 or later, skip to "Nothing missing"`)
 	if err := j.record.FailoverUnknown; err != nil {
 		procedure.Details = append(procedure.Details, fmt.Sprintf("The slot may only have come through a failover, but this server cannot show that (%v)", err))

@@ -2,7 +2,8 @@
 // up in a schema registry, through Confluent's interface, ahead of the records and
 // once for each. It stands between the relay and the producer.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package registry
 
 import (

@@ -2,7 +2,8 @@
 // text as it must be registered, and the bytes. It does no I/O; the registry's client
 // fills the schema's id into the frame.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package avro
 
 import (

@@ -4,7 +4,8 @@
 // backtracking goes to regexp2, with a limit of time. What is in neither, and
 // hardly ever in a configuration, is refused by name.
 //
-// It is not meant for applications, which embed the relay with package outboxrelay.
+// It is not meant for applications, which embed the relay with package outboxrelay. Its names
+// can change in any release.
 package javaregex
 
 import (

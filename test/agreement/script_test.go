@@ -114,10 +114,6 @@ func (s *script) install(want *behavior) behavior {
 	}
 	b := s.operate(want)
 	b.setups[firstSetup] = first
-	// Release 6 streams a joining table with an unusable position only until its next restart.
-	if len(b.records) == len(s.tables) && strings.Contains(first.output, "may wait until its position is repaired") {
-		b.repaired = true
-	}
 	return b
 }
 

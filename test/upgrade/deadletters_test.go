@@ -9,7 +9,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
 )
 
-// Stored format 6 adds the keys dead and key to a progress row's state. It needs no new setup, and release 6 runs on it.
+// Stored format 6 adds the keys dead and key to a progress row's state. It needs no new setup.
 func TestPreviousReleaseRunsOnOpenDeadLetters(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"replication", "polling"} {

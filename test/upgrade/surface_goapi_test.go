@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,11 +34,7 @@ var promised = regexp.MustCompile(`^(outboxrelay|outboxtest|schema/outbox|schema
 // form "package.Name: description".
 func exportedAPI(t *testing.T, dir string) (entries []string) {
 	t.Helper()
-	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}",
-		"./replication", "./schema/...")
-	if _, err := os.Stat(filepath.Join(dir, "outboxtest")); err == nil { // the library of release 4
-		list.Args = append(list.Args, ".", "./outboxtest")
-	}
+	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}", ".", "./outboxtest", "./replication", "./schema/...")
 	list.Dir, list.Stderr = dir, t.Output()
 	out, err := list.Output()
 	if err != nil {

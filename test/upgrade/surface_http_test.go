@@ -70,9 +70,6 @@ func TestReleasedRoutesAndStatusFields(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ofRelease := func(version release.Version) []string {
-				if name == "polling" && version == release.First || name == "recovery" && (version == release.First || version == release.Second) {
-					return nil
-				}
 				program := start(t, newDeployment(t), released(t, version))
 				<-time.After(8 * time.Second) // Recording cannot know which fields to wait for; this spans a sample of the slot.
 				fields := statusFields(t, program)

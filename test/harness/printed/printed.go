@@ -1,7 +1,7 @@
 // Package printed reads the advice that the programs print, for tests that follow it. It sees only the text, as an operator
 // does, and fails on a command that it does not understand, so that no test skips a step without noticing.
 //
-// It reads errors, the text of -check, -setup and -verify, and the unnumbered messages of earlier releases.
+// It reads errors, with or without numbered steps, and the text of -check, -setup and -verify.
 package printed
 
 import (
