@@ -11,7 +11,7 @@ func TestErrorsOptions(t *testing.T) {
 	t.Parallel()
 	s := parsed(t, "-slot.name", "s", "-errors.tolerance", "all", "-errors.deadletterqueue.topic.name", "dead",
 		"-skip.lsn", "0/A#2", "-skip.id", "x", "-expand.json.failure", "fail")
-	if d := s.Kafka.DeadLetters; d.Topic != "dead" || !d.Context || d.Connector != "s" || d.ReplicationFactor != -1 || d.LogEach || d.LogRecord {
+	if d := s.Kafka.DeadLetters; d.Topic != "dead" || !d.Context || d.Connector != "s" || d.ReplicationFactor != 0 || d.LogEach || d.LogRecord {
 		t.Errorf("dead letters: %+v", d)
 	}
 	want := pipeline.Errors{DeadLetters: true, FailUnexpanded: true, Unlisted: pipeline.UnlistedPause, Skip: pipeline.Skip{Place: pipeline.Place{LSN: 10, Row: 2}, ID: "x"}}

@@ -27,7 +27,7 @@ func TestTopicWithTooFewPartitionsIsLoggedOnce(t *testing.T) {
 	if strings.Count(log, "fewer partitions") != 1 || !strings.Contains(log, "--alter --topic fewer --partitions 3") {
 		t.Error("want one warning, with the command that adds partitions")
 	}
-	if !strings.Contains(log, `"topic":"new","partitions":3,"message":"created topic"`) || strings.Contains(log, "missing topic") {
+	if !strings.Contains(log, `"topic":"new","partitions":3,"replicas":1,"message":"created topic"`) || strings.Contains(log, "missing topic") {
 		t.Error("want the new topic to be logged as created")
 	}
 }

@@ -24,6 +24,7 @@ type Facts struct {
 	Identity  error      // taking a producer id, which idempotent sending needs
 	Names     []string   // all topics that this user may see, but the internal ones
 	Topics    []TopicFacts
+	Trial     *NewTopic // how an event topic would be created; nil if that was not tried, or failed
 }
 
 // Endpoint is an address and whether a connection, authenticated as configured,
@@ -37,6 +38,7 @@ type Endpoint struct {
 type TopicFacts struct {
 	Name    string
 	Missing bool
+	New     *NewTopic // how the relay would create it; nil if it would not, or that is unknown
 	// Err says why no record would pass: the topic is missing and may not or cannot
 	// be made, or this user may not see it.
 	Err        error
@@ -172,6 +174,8 @@ func (k *checker) facts(s *Facts, want Topics) error {
 	if want.Trial != "" && s.named(want.Trial) && k.cfg.TopicCreation.Enable {
 		if t := k.toBeCreated(want.Trial); t.Err != nil || t.ConfigErr != nil {
 			s.Topics = append(s.Topics, t)
+		} else {
+			s.Trial = t.New
 		}
 	}
 	return nil
@@ -296,6 +300,8 @@ func (k *checker) toBeCreated(name string) TopicFacts {
 		t.Err = err
 	case made.code == sarama.ErrNotController:
 		t.ConfigErr = k.notController()
+	case made.code == sarama.ErrNoError:
+		t.New = made.newTopic()
 	default:
 		t.Err = k.creationError(name, made)
 	}

@@ -99,10 +99,11 @@ type TopicCreation struct {
 	// Enable creates the topic; else the record is a RecordError
 	// (topic.creation.enable).
 	Enable bool
-	// Partitions and ReplicationFactor of created topics; 0 and -1 leave them to
-	// the broker (topic.creation.default.partitions,
-	// topic.creation.default.replication.factor).
-	Partitions        int
+	// Partitions of created topics; 0 and -1 leave them to the broker
+	// (topic.creation.default.partitions).
+	Partitions int
+	// ReplicationFactor of created topics; -1 leaves it to the broker, and 0 raises the broker's
+	// default to three if there are enough brokers (topic.creation.default.replication.factor).
 	ReplicationFactor int
 }
 
@@ -120,8 +121,6 @@ func (c Config) withDefaults() Config {
 	c.MaxIdle = cmp.Or(c.MaxIdle, DefaultMaxIdle)
 	c.AbandonTimeout = cmp.Or(c.AbandonTimeout, DefaultAbandonTimeout)
 	c.TopicCreation.Partitions = cmp.Or(c.TopicCreation.Partitions, -1)
-	c.TopicCreation.ReplicationFactor = cmp.Or(c.TopicCreation.ReplicationFactor, -1)
-	c.DeadLetters.ReplicationFactor = cmp.Or(c.DeadLetters.ReplicationFactor, -1)
 	c.MaxInFlight = cmp.Or(c.MaxInFlight, MaxInFlight)
 	c.MaxRequestSize = c.RequestLimit()
 	c.MaxIdle = c.idleLimit()

@@ -29,6 +29,22 @@ type creation struct {
 	text     string // its words for it
 	throttle time.Duration
 	rejected []string // settings, as name=value, that had to be omitted
+	durability
+}
+
+// NewTopic describes a topic as the relay would create it.
+type NewTopic struct {
+	Replicas  int      // 0 if it is the brokers' default, and that is unknown
+	MinInSync int      // the same
+	Rejected  []string // settings, as name=value, that the cluster rejects
+}
+
+// MayLackMinInSync reports that the topic has the replicas for min.insync.replicas=2, but gets the cluster's
+// unknown default instead.
+func (t *NewTopic) MayLackMinInSync() bool { return t.Replicas >= safeReplicas && t.MinInSync == 0 }
+
+func (made creation) newTopic() *NewTopic {
+	return &NewTopic{Replicas: made.replicas, MinInSync: made.minInSync, Rejected: made.rejected}
 }
 
 // createTopic creates a topic as cfg describes it or, with validate, finds out whether it could.
@@ -44,10 +60,43 @@ func (c *Config) specOf(topic string) topicSpec {
 	return topicSpec{partitions: c.TopicCreation.Partitions, replicas: c.TopicCreation.ReplicationFactor}
 }
 
-// createTopicWith keeps as many of the settings as the cluster accepts. A rejection does not name
+// rejections are the codes with which clusters and hosted services reject a topic's settings.
+var rejections = []sarama.KError{sarama.ErrInvalidConfig, sarama.ErrPolicyViolation, sarama.ErrInvalidRequest}
+
+// isVerdictOnSettings reports that the cluster has accepted or rejected the settings, and not failed for another reason.
+func (made creation) isVerdictOnSettings() bool {
+	return made.code == sarama.ErrNoError || slices.Contains(rejections, made.code)
+}
+
+// createTopicWith creates the most durable topic that the spec allows and the cluster accepts.
+func (c *conn) createTopicWith(cfg *Config, name string, spec topicSpec, validate bool) (made creation, err error) {
+	if spec.replicas != unsetReplicas && spec.replicas < safeReplicas {
+		return c.createWithSettings(cfg, name, spec, validate)
+	}
+	trial, err := c.tryDefaults(cfg, name, spec)
+	if err != nil || !trial.isVerdictOnSettings() {
+		return trial, err // a transient failure, such as too few brokers for the default, must not weaken the topic for good
+	}
+	cluster := trial.durability
+	var rejectedCounts []string
+	for _, replicas := range replicaChoices(spec.replicas, cluster.replicas) {
+		made, err = c.createWithSettings(cfg, name, spec.withReplicas(replicas, cluster), validate)
+		if slices.Contains(rejections, made.code) {
+			rejectedCounts = append(rejectedCounts, fmt.Sprint("replication.factor=", replicas))
+		} else if made.code != sarama.ErrInvalidReplicationFactor { // which means too few brokers
+			break
+		}
+	}
+	if made.code == sarama.ErrNoError {
+		made.rejected = append(made.rejected, rejectedCounts...)
+		made.minInSync = max(made.minInSync, cluster.minInSync)
+	}
+	return made, err
+}
+
+// createWithSettings keeps as many of the settings as the cluster accepts. A rejection does not name
 // its setting reliably, so the subsets are tried in descending order of importance.
-func (c *conn) createTopicWith(cfg *Config, name string, spec topicSpec, validate bool) (creation, error) {
-	rejections := []sarama.KError{sarama.ErrInvalidConfig, sarama.ErrPolicyViolation, sarama.ErrInvalidRequest}
+func (c *conn) createWithSettings(cfg *Config, name string, spec topicSpec, validate bool) (creation, error) {
 	defaultsErr := c.resolveDefaults(cfg, name, &spec)
 	for subset := 1<<len(spec.settings) - 1; ; subset-- {
 		detail, omitted := spec.detail(subset)
@@ -93,7 +142,12 @@ func (c *conn) requestTopic(cfg *Config, name string, detail *sarama.TopicDetail
 	if verdict.ErrMsg != nil {
 		text = cmp.Or(*verdict.ErrMsg, text)
 	}
-	return creation{code: verdict.Err, text: text, throttle: resp.ThrottleTime}, nil
+	made := creation{code: verdict.Err, text: text, throttle: resp.ThrottleTime, durability: durabilityOf(resp.TopicResults[name])}
+	made.replicas = max(made.replicas, int(detail.ReplicationFactor))
+	if detail.ConfigEntries[minInSyncSetting] != nil {
+		made.minInSync = safeMinInSync
+	}
+	return made, nil
 }
 
 // resolveDefaults replaces brokerDefault for brokers before Kafka 2.4, which reject it (KIP-464).
@@ -105,22 +159,31 @@ func (c *conn) resolveDefaults(cfg *Config, name string, spec *topicSpec) error 
 		if *count != brokerDefault {
 			continue
 		}
-		meta, err := c.metadata(sarama.NewMetadataRequest(protocol, []string{name}))
+		value, err := c.brokerNumber(cfg, name, setting)
 		if err != nil {
 			return err
-		}
-		k := checker{ctx: c.life, cfg: cfg, brokers: meta.Brokers}
-		text, err := k.brokerSetting(setting)
-		if err != nil {
-			return err
-		}
-		value, err := strconv.Atoi(text)
-		if err != nil {
-			return fmt.Errorf("%s: %w", setting, err)
 		}
 		*count = value
 	}
 	return nil
+}
+
+// brokerNumber reads a numeric setting of the brokers. The topic only keeps the metadata response small.
+func (c *conn) brokerNumber(cfg *Config, topic, setting string) (int, error) {
+	meta, err := c.metadata(sarama.NewMetadataRequest(protocol, []string{topic}))
+	if err != nil {
+		return 0, err
+	}
+	k := checker{ctx: c.life, cfg: cfg, brokers: meta.Brokers}
+	text, err := k.brokerSetting(setting)
+	if err != nil {
+		return 0, err
+	}
+	value, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", setting, err)
+	}
+	return value, nil
 }
 
 // replicationOption names the option with the replication factor of a topic that is created.
@@ -131,8 +194,13 @@ func (c *Config) replicationOption(topic string) string {
 	return "topic.creation.default.replication.factor"
 }
 
-func (made creation) logRejected(log *zerolog.Logger, topic string) {
+// logShortfalls warns about what a new topic did not get.
+func (made creation) logShortfalls(log *zerolog.Logger, topic string) {
 	for _, setting := range made.rejected {
 		log.Warn().Str("topic", topic).Str("setting", setting).Msg("the cluster rejected a setting of the new topic; its own default applies")
+	}
+	if made.code == sarama.ErrNoError && made.newTopic().MayLackMinInSync() {
+		log.Warn().Str("topic", topic).Msg("the new topic has the cluster's min.insync.replicas, which the relay cannot read " +
+			"without DescribeConfigs on the topic; if it is 1, raise it to 2")
 	}
 }

@@ -86,7 +86,7 @@ func TestReceiptsTopicKeepsTheAcceptedSettings(t *testing.T) {
 			})
 			txn := kafka.Transactions{ID: "relay"}
 			facts, err := kafka.CheckTransactions(t.Context(), c.config(), txn)
-			if err != nil || len(strings.Fields(facts.RejectedSettings)) != 1 || !strings.HasPrefix(facts.RejectedSettings, rejected+"=") {
+			if err != nil || len(facts.Receipts.New.Rejected) != 1 || !strings.HasPrefix(facts.Receipts.New.Rejected[0], rejected+"=") {
 				t.Fatalf("facts %+v, error %v", facts, err)
 			}
 

@@ -21,7 +21,7 @@ type DeadLetters struct {
 	// Topic is made with one partition, as Connect does, if it does not exist
 	// (errors.deadletterqueue.topic.name).
 	Topic string
-	// ReplicationFactor of a topic that is made; 0 and -1 leave it to the broker
+	// ReplicationFactor of a topic that is made, as in TopicCreation
 	// (errors.deadletterqueue.topic.replication.factor).
 	ReplicationFactor int
 	// Context adds the headers __connect.errors.*

@@ -27,7 +27,12 @@ func TestDeadLetterTopicIsMade(t *testing.T) {
 			cl := newCluster(t, kfake.SeedTopics(1, "a"), kfake.DefaultNumPartitions(6))
 			r := newRig(t, cl.withDeadLetters())
 			if c.refused != nil {
-				cl.Fault(kfake.Fault{Keys: creationKey, Err: c.refused, Count: 1})
+				cl.onCreateTopics(func(topic kmsg.CreateTopicsRequestTopic) int16 {
+					if len(topic.Configs) == 0 {
+						return 0
+					}
+					return c.refused.Code
+				})
 			}
 			src := newSource()
 			run := r.start(t, src)

@@ -162,7 +162,7 @@ func (s *session) logAppearance(t *topic, m *sarama.TopicMetadata) {
 		s.log.Warn().Str("topic", t.name).Int("partitions", len(m.Partitions)).
 			Msg("topic was deleted and created again, so Kafka has lost the records that it held; outbox-relay -verify true lists the missing events")
 	case t.created:
-		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("created topic")
+		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Int("replicas", len(m.Partitions[0].Replicas)).Msg("created topic")
 	case t.missing:
 		s.log.Info().Str("topic", t.name).Int("partitions", len(m.Partitions)).Msg("missing topic is now available")
 	}
@@ -289,7 +289,7 @@ func (c *Config) creates(topic string) bool {
 // created looks the new topic up, or gives up if the broker will never make it.
 func (s *session) created(t *topic, made creation, now time.Time) {
 	t.create = false
-	made.logRejected(&s.log, t.name)
+	made.logShortfalls(&s.log, t.name)
 	detail := "create the topic: " + made.text
 	switch {
 	case made.code == sarama.ErrNoError:

@@ -135,8 +135,6 @@ type TransactionFacts struct {
 	StateReplicas int
 	// VersionRisk says why the broker may be too old for transactions, or is empty.
 	VersionRisk string
-	// RejectedSettings would be omitted when the receipts topic is created. They are name=value pairs, separated by spaces.
-	RejectedSettings string
 	// UnknownSettings are those of the brokers that could not be read.
 	UnknownSettings []UnknownSetting
 }
@@ -157,7 +155,7 @@ func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*Tran
 		return nil, err
 	}
 	facts := &TransactionFacts{ACLs: access.missingACLs(), Brokers: len(access.brokers)}
-	facts.VersionRisk, facts.RejectedSettings = k.conn.versions.transactionRisk(cfg.CompressionType), strings.Join(access.creation.rejected, " ")
+	facts.VersionRisk = k.conn.versions.transactionRisk(cfg.CompressionType)
 	k.brokers = access.brokers
 	facts.StateReplicas, _ = k.optionalSetting(facts, "transaction.state.log.replication.factor")
 	if limit, known := k.optionalSetting(facts, "transaction.max.timeout.ms"); known && txn.timeout() > time.Duration(limit)*time.Millisecond {
@@ -170,7 +168,7 @@ func CheckTransactions(ctx context.Context, cfg Config, txn Transactions) (*Tran
 		if access.creation.code == sarama.ErrNotController {
 			facts.Receipts.ConfigErr = k.notController()
 		} else {
-			facts.Receipts.Err = access.creation.receiptsError(name)
+			facts.Receipts.New, facts.Receipts.Err = access.creation.newTopic(), access.creation.receiptsError(name)
 		}
 	default:
 		const policy, retention = "cleanup.policy", "retention.ms"

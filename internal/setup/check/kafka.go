@@ -31,6 +31,7 @@ func (n *notes) brokers(ctx context.Context) {
 		}
 		return
 	}
+	n.brokerCount = len(s.Brokers)
 	n.endpoints("brokers", explainAdvertised(s.Brokers, n.Kafka.BootstrapServers), false)
 	n.judge("idempotent write", s.Identity, "the principal is authorized for idempotent writes")
 	if n.Transactions.Enabled() {
@@ -132,6 +133,10 @@ func (n *notes) targets(s *kafka.Facts) {
 	if !n.Kafka.TopicCreation.Enable {
 		creation = "left to the brokers (topic.creation.enable is off)"
 	}
+	if s.Trial != nil {
+		creation += " (" + describeNew(s.Trial) + ")"
+		defer n.shortfalls("topics", s.Trial, n.allowEventTopics("DescribeConfigs"))
+	}
 	switch {
 	case n.Targets.Fixed != "":
 		n.ok("topics", "every row goes to %s; missing topics are %s", n.Targets.Fixed, creation)
@@ -189,8 +194,12 @@ func (n *notes) topic(t *kafka.TopicFacts) {
 	case t.Missing && t.ConfigErr != nil:
 		n.ok(check, "does not exist, and its creation was not checked: %v", t.ConfigErr)
 		return
+	case t.Missing && t.New != nil:
+		n.ok(check, "does not exist and can be created (%s)", describeNew(t.New))
+		n.shortfalls(check, t.New, n.allow(t.Name, "DescribeConfigs"))
+		return
 	case t.Missing:
-		n.ok(check, "does not exist and can be created")
+		n.ok(check, "does not exist and can be created by the brokers, with their default partitions and replicas")
 		return
 	case t.Write != nil:
 		n.fail(check, t.Write, n.allow(t.Name, "Describe", "Write"))
@@ -237,7 +246,7 @@ func (n *notes) createCommand(topic string) string {
 	if n.isEventTopic(topic) {
 		counts = n.Kafka.TopicCreation
 	}
-	return "kafka-topics.sh " + kafka.CreateTopicArgs(topic, counts.Partitions, counts.ReplicationFactor)
+	return "kafka-topics.sh " + kafka.CreateTopicArgs(topic, counts.Partitions, kafka.AdvisedReplicas(counts.ReplicationFactor, n.brokerCount))
 }
 
 // durability compares min.insync.replicas with the replicas.

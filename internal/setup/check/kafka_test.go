@@ -32,12 +32,20 @@ func brokenClusters(refusing string) []broken {
 		{name: "smaller records", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2", "max.message.bytes": "1000"}, check: "kafka.topic orders", level: check.Warning, message: "max.message.bytes 1000", repair: "max.message.bytes=1048576"},
 		{name: "no topic, and brokers that do not say whether they make it", brokers: 1, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "-topic.creation.enable"},
 		{name: "topic to be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation.Enable = true }, check: "kafka.topic orders", level: check.OK, message: "can be created"},
+		{name: "replicas of a new topic", brokers: 3, options: createAtController, check: "kafka.topic orders", level: check.OK, message: "can be created (replicas: 3, min.insync.replicas: 2)"},
+		{name: "replicas of a topic to create by hand", brokers: 3, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "--replication-factor 3"},
 		{name: "topic that cannot be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation = kafka.TopicCreation{Enable: true, ReplicationFactor: 3} }, check: "kafka.topic orders", level: check.Error, code: 2, message: "INVALID_REPLICATION_FACTOR"},
 		{name: "dead letters' topic to be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters.Topic = "dlq" }, check: "kafka.topic dlq", level: check.OK, message: "can be created"},
 		{name: "dead letters' topic that cannot be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters = kafka.DeadLetters{Topic: "dlq", ReplicationFactor: 3} }, check: "kafka.topic dlq", level: check.Error, code: 2, message: "errors.deadletterqueue.topic.replication.factor"},
 		{name: "one address of two", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = append(r.config.Kafka.BootstrapServers, refusing) }, check: "kafka.bootstrap.servers", level: check.Warning, message: "refused"},
 		{name: "no address", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = []string{refusing} }, check: "kafka.bootstrap.servers", level: check.Error, code: 1, message: "refused"},
 	}
+}
+
+// createAtController makes the check ask a fake cluster's last broker, which is the only one that validates a new topic.
+func createAtController(r *rig) {
+	r.config.Kafka.TopicCreation.Enable = true
+	r.config.Kafka.BootstrapServers = r.config.Kafka.BootstrapServers[len(r.config.Kafka.BootstrapServers)-1:]
 }
 
 func TestBrokenClusters(t *testing.T) {

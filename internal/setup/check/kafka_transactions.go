@@ -48,9 +48,6 @@ func (n *notes) receipts(facts *kafka.TransactionFacts) {
 	}
 	topic.MaxBytes = 0 // receipts are much smaller than max.request.size
 	n.topic(&topic)
-	for setting := range strings.FieldsSeq(facts.RejectedSettings) {
-		n.warn(check, "", "the cluster rejects %s, so the topic will be created with the cluster's default for it", setting)
-	}
 	if strings.Contains(facts.CleanupPolicy, "compact") {
 		n.fail(check, daemon.Configuration(fmt.Errorf("its cleanup.policy is %s, which rejects receipts because they have no key. %s",
 			facts.CleanupPolicy, compactedHazard("transactional.id"))),
