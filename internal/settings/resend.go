@@ -34,6 +34,17 @@ func (s *Settings) WithoutResend() *Settings {
 	return &original
 }
 
+// ForResend returns the settings of the relay that resends. With a prefix, it writes no dead letters, because
+// -resend dead-letters would later send their events to the topics without the prefix.
+func (s *Settings) ForResend() *Settings {
+	sending := *s
+	if s.Resend.Prefix != "" {
+		sending.Relay.Errors.DeadLetters, sending.Relay.Errors.Copies = false, true
+		sending.Kafka.DeadLetters.Topic = ""
+	}
+	return &sending
+}
+
 func topicPart(text string) (string, error) { return text, schema.CheckTopicName(text + "x") }
 
 // checkResend refuses what no table has.

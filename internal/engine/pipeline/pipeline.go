@@ -31,6 +31,7 @@ type Options struct {
 // Errors is the policy for events that cannot be relayed.
 type Errors struct {
 	DeadLetters    bool // errors.tolerance=all
+	Copies         bool // the records go to the topics of resend.topic.prefix, and must not become dead letters
 	FailUnexpanded bool // expand.json.failure=fail
 	Skip           Skip
 	Unlisted       UnlistedMode
