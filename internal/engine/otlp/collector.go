@@ -110,7 +110,7 @@ func newCollector(env environment, signal string) (*collector, error) {
 // newClient has a connection pool of its own, because the exporters close it when they stop.
 func newClient(tlsConfig *tls.Config) *http.Client {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second}
-	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: redirect.KeepTLS}
+	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: redirect.Check}
 }
 
 // ValidEndpoint reports whether the text is an HTTP or HTTPS URL.

@@ -1,40 +1,43 @@
 package otlp
 
 import (
-	"cmp"
 	"crypto/tls"
-	"crypto/x509"
+	"errors"
 	"fmt"
-	"os"
 
+	"github.com/outbox-relay/outbox-relay/internal/auth/keystore"
 	"github.com/outbox-relay/outbox-relay/internal/base/textfile"
 )
 
-// newTLSConfig reads the PEM files that the variables CERTIFICATE, CLIENT_CERTIFICATE and CLIENT_KEY name.
+// newTLSConfig reads the files that the variables CERTIFICATE, CLIENT_CERTIFICATE and CLIENT_KEY name.
 func newTLSConfig(env environment, signal string) (*tls.Config, error) {
-	config := new(tls.Config)
-	if name := env.exporterVariable(signal, "CERTIFICATE"); env[name] != "" {
-		pem, err := os.ReadFile(env[name])
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, cmp.Or(textfile.CheckPaths(env[name]), err))
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s: %s contains no PEM certificate", name, env[name])
-		}
+	name := env.exporterVariable(signal, "CERTIFICATE")
+	roots, err := keystore.TrustStore{Path: env[name]}.Load()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	config := &tls.Config{RootCAs: roots}
 	certificate, key := env.exporterVariable(signal, "CLIENT_CERTIFICATE"), env.exporterVariable(signal, "CLIENT_KEY")
 	if env[certificate] == "" && env[key] == "" {
 		return config, nil
 	}
 	// Loading at each handshake picks up a renewed certificate.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(env[certificate], env[key])
+		pair, err := loadKeyPair(env[certificate], env[key])
 		if err != nil {
-			return nil, fmt.Errorf("%s and %s: %w", certificate, key, cmp.Or(textfile.CheckPaths(env[certificate], env[key]), err))
+			return nil, fmt.Errorf("%s and %s: %w", certificate, key, err)
 		}
 		return &pair, nil
 	}
-	_, err := config.GetClientCertificate(nil)
+	_, err = config.GetClientCertificate(nil)
 	return config, err
+}
+
+func loadKeyPair(certificatePath, keyPath string) (tls.Certificate, error) {
+	chain, errChain := textfile.Read(certificatePath)
+	key, errKey := textfile.Read(keyPath)
+	if err := errors.Join(errChain, errKey); err != nil {
+		return tls.Certificate{}, err
+	}
+	return keystore.KeyPair(chain, key, keystore.Passwords{})
 }
