@@ -18,7 +18,7 @@ func TestReadmeSetupWarnsAboutNoNeighborOnItsOwnServer(t *testing.T) {
 	brokers, _ := kafkatest.NewFake(t, 1, nil)
 	s := newService(t, pgtest.CreateDB(t, server), brokers)
 	readme := blocks(t, "README.md", "Set it up")
-	local := strings.NewReplacer("db:5432/shop", fmt.Sprintf("127.0.0.1:%d/$db", server.Port()), "kafka:9092", brokers)
+	local := strings.NewReplacer("db:5432/shop", fmt.Sprintf("127.0.0.1:%d/$db", server.Port()), "kafka:9092", brokers, "PASSWORD", "s3cret")
 	s.writeConfig(local.Replace(readme[0]) + "web.listen-address=127.0.0.1:0")
 	command := regexp.MustCompile(`.* -setup`).FindString(readme[1])
 	requireNoLine(t, s.run(command, 0), `^warning.*`)

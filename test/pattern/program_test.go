@@ -33,7 +33,7 @@ func TestExampleProgram(t *testing.T) {
 	brokers, _ := kafkatest.NewFake(t, partitions, nil)
 	readme, err := os.ReadFile("../../examples/orders/README.md")
 	must(t, "read the README", err)
-	local := strings.NewReplacer("localhost:5432", fmt.Sprint("127.0.0.1:", server.Port()), "localhost:9092", brokers)
+	local := strings.NewReplacer("localhost:5432", fmt.Sprint("127.0.0.1:", server.Port()), "localhost:9092", brokers, "PASSWORD", "s3cret")
 	blocks := fencedBlock.FindAllStringSubmatch(local.Replace(string(readme)), -1)
 	if len(blocks) != 4 {
 		t.Fatalf("the README has %d blocks, want 4", len(blocks))

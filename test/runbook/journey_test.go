@@ -95,10 +95,14 @@ func (j *journey) buildWriter() {
 	}
 }
 
+// chosenPassword replaces the README's placeholder.
+const chosenPassword = "s3cret"
+
 func (j *journey) followReadme() {
 	j.open("README.md", "Set it up")
 	file := j.take().text
-	local := strings.NewReplacer(j.find(file, "db:5432/shop"), fmt.Sprintf("127.0.0.1:%d/postgres", j.Server.Port()), j.find(file, "kafka:9092"), j.brokers)
+	local := strings.NewReplacer(j.find(file, "db:5432/shop"), fmt.Sprintf("127.0.0.1:%d/postgres", j.Server.Port()), j.find(file, "kafka:9092"), j.brokers,
+		j.find(file, "PASSWORD"), chosenPassword)
 	j.writeFile(sharedConfig, local.Replace(file)+"web.listen-address=127.0.0.1:0\npruner.web.listen-address=127.0.0.1:0\n")
 	commands := j.take().text
 	setup := j.find(commands, `.* -setup`) + " -setup.application.role shop"
@@ -122,7 +126,7 @@ func (j *journey) stopPrograms() {
 func (j *journey) followProductionPage() {
 	j.run("./writer 43") // this event waits while no relay runs
 	j.pending = localProductionGuide(j.operator, j.brokers)
-	j.writeFile("password", "PASSWORD")
+	j.writeFile("password", chosenPassword)
 	j.writeFile(sharedConfig, j.take().text)
 	for command := range strings.Lines(j.take().text) {
 		if strings.Contains(command, "ALTER SYSTEM") { // the last step that needs a superuser

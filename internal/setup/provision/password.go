@@ -15,6 +15,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/password"
 )
 
+// placeholderPassword stands for the password in the manual's examples, so everybody knows it.
+const placeholderPassword = "PASSWORD"
+
 // scramIterations is PostgreSQL's default for scram_iterations.
 const scramIterations = 4096
 

@@ -39,6 +39,9 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
+	case wanted.Password == placeholderPassword:
+		report(fmt.Errorf("role %s would get the password %s, which is the manual's placeholder; replace it with a password of your own",
+			wanted.Name, placeholderPassword))
 	case wanted.Password == "":
 		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, but without a password", "CREATE ROLE "+name+" LOGIN")
 	default:
