@@ -69,7 +69,7 @@ func (p *Plan) routeTopic(values []schema.Datum, rec *Record) (routed []byte, er
 
 // routeStamp sets the record's time. NULL falls back to the time of processing.
 func (p *Plan) routeStamp(values []schema.Datum, nowMs int64, rec *Record) error {
-	rec.Timestamp = nowMs
+	rec.Timestamp, rec.ClockTimestamp = nowMs, true
 	if p.stamp == nil || values[p.stamp.index].Kind == schema.Null {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (p *Plan) routeStamp(values []schema.Datum, nowMs int64, rec *Record) error
 	case ms < 0:
 		return &RowError{Column: p.stamp.name, Reason: "the value is before 1970, and Kafka does not support negative timestamps"}
 	default:
-		rec.Timestamp = ms
+		rec.Timestamp, rec.ClockTimestamp = ms, false
 	}
 	return nil
 }

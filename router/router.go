@@ -109,7 +109,11 @@ const ByKey int32 = -1
 // the Record is routed into again, or the row's buffer is reused.
 type Record struct {
 	Topic     string
-	Partition int32  // ByKey unless a column placed the record
+	Partition int32 // ByKey unless a column placed the record
+
+	// ClockTimestamp says that no column gave the Timestamp, so the producer may replace it with the time of sending.
+	ClockTimestamp bool
+
 	Key       []byte // nil is a null key
 	Value     []byte // nil is a null value, a tombstone to log compaction
 	Headers   []Header

@@ -184,6 +184,9 @@ func TestTimestampAndPartition(t *testing.T) {
 			if err := plan(t, outbox(extra...), tc.change).Route(tc.row, now, &rec); err != nil {
 				t.Fatal(err)
 			}
+			if rec.ClockTimestamp != (tc.stamp == now) {
+				t.Errorf("ClockTimestamp is %t for the time %d", rec.ClockTimestamp, rec.Timestamp)
+			}
 			if rec.Timestamp != tc.stamp || rec.Partition != tc.partition {
 				t.Errorf("timestamp %d, partition %d, want %d and %d", rec.Timestamp, rec.Partition, tc.stamp, tc.partition)
 			}

@@ -96,7 +96,7 @@ func server(rec *Record) error {
 
 // server37 is Debezium Server since 3.7, which keeps the explicit partition.
 func server37(rec *Record) error {
-	rec.Timestamp = time.Now().UnixMilli()
+	rec.Timestamp, rec.ClockTimestamp = time.Now().UnixMilli(), true
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/IBM/sarama"
+
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // A resent event can end its key although the key has a newer one: the run was interrupted, the relay overtook it, the
@@ -142,9 +144,9 @@ func (k *keyEnd) newerByTime(times timestamps) *endRecord {
 	lead := k.letter.timestamp - k.lastOriginal.timestamp
 	switch {
 	case times.fromColumn:
-	case lead < 0 && !times.recordsAppended:
+	case lead < 0 && !times.recordsAppended && !kafka.IsRestamped(k.lastOriginal.timestamp):
 		return &k.lastOriginal
-	case lead > 0 && !times.lettersAppended && (!k.letter.unroutable || lead > cachedClockMs):
+	case lead > 0 && !times.lettersAppended && !kafka.IsRestamped(k.letter.timestamp) && (!k.letter.unroutable || lead > cachedClockMs):
 		return &k.letter
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/kafka/kafkaread"
 	"github.com/outbox-relay/outbox-relay/internal/verify"
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 )
 
 // model is a table and a topic of one partition, in which retention and compaction can strike at any
@@ -55,6 +56,9 @@ func (m *model) insert(key int) verify.Row {
 
 func (m *model) deliver(row verify.Row, headers ...*sarama.RecordHeader) {
 	headers = append(headers, &sarama.RecordHeader{Key: []byte("id"), Value: row.ID})
+	if kafka.IsRestamped(m.now.UnixMilli()) { // the producer avoids such a time too
+		m.now = m.now.Add(time.Millisecond)
+	}
 	m.log = append(m.log, kafkaread.Record{Offset: m.offsets.End, Timestamp: m.now, Key: row.Key, Headers: headers})
 	m.offsets.End++
 }

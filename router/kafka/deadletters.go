@@ -93,7 +93,7 @@ func (s *session) sendDeadLetter(e *RecordError) {
 	m, d, now := e.Message, &s.cfg.DeadLetters, time.Now()
 	m.dead = e
 	if e.Reason == ReasonTimestamp || m.Timestamp < 0 || m.Timestamp > maxTimestamp {
-		m.Timestamp = now.UnixMilli()
+		m.Timestamp, m.ClockTimestamp = now.UnixMilli(), true
 	}
 	size := RecordSize(&m.Record) + d.contextSize(m)
 	if size > maxDeadLetterSize {

@@ -20,7 +20,8 @@ type encoder struct {
 	keys    []byte // of headers, which are strings in a Message
 }
 
-// build returns a request that is valid until release. A batch encodes the same on every attempt.
+// build returns a request that is valid until release. A batch encodes the same on every attempt, except for the
+// timestamps: a broker recognizes a retry by its sequence numbers.
 func (e *encoder) build(cfg *Config, r *request) *sarama.ProduceRequest {
 	e.recs = slices.Grow(e.recs[:0], r.records)
 	e.recPtrs = slices.Grow(e.recPtrs[:0], r.records)
@@ -34,7 +35,8 @@ func (e *encoder) build(cfg *Config, r *request) *sarama.ProduceRequest {
 		Version:         produceVersion,
 		TransactionalID: r.transactionalID,
 	}
-	for _, sent := range r.parts {
+	for i := range r.parts {
+		sent := &r.parts[i]
 		e.batches = append(e.batches, sarama.RecordBatch{
 			PartitionLeaderEpoch: -1,
 			Version:              2,
@@ -46,25 +48,27 @@ func (e *encoder) build(cfg *Config, r *request) *sarama.ProduceRequest {
 			IsTransactional:      r.transactionalID != nil,
 		})
 		b := &e.batches[len(e.batches)-1]
-		e.fill(b, &sent.messages, &cfg.DeadLetters)
+		e.fill(b, sent, &cfg.DeadLetters)
 		req.AddBatch(sent.partition.topic.name, sent.partition.id, b)
 	}
 	return req
 }
 
 // fill makes a record of each message.
-func (e *encoder) fill(b *sarama.RecordBatch, messages *queue, dead *DeadLetters) {
-	first, base, latest := len(e.recs), messages.head.Timestamp, messages.head.Timestamp
-	for m := messages.head; m != nil; m = m.next {
+func (e *encoder) fill(b *sarama.RecordBatch, sent *part, dead *DeadLetters) {
+	base := sent.timestampOf(sent.messages.head)
+	first, latest := len(e.recs), base
+	for m := sent.messages.head; m != nil; m = m.next {
+		timestamp := sent.timestampOf(m)
 		e.recs = append(e.recs, sarama.Record{
-			TimestampDelta: time.Duration(m.Timestamp-base) * time.Millisecond, // sarama writes milliseconds, negative ones too
+			TimestampDelta: time.Duration(timestamp-base) * time.Millisecond, // sarama writes milliseconds, negative ones too
 			OffsetDelta:    int64(len(e.recs) - first),
 			Key:            m.Key,
 			Value:          m.Value,
 			Headers:        e.headersOf(m, dead),
 		})
 		e.recPtrs = append(e.recPtrs, &e.recs[len(e.recs)-1])
-		latest = max(latest, m.Timestamp)
+		latest = max(latest, timestamp)
 	}
 	b.Records = e.recPtrs[first:len(e.recPtrs):len(e.recPtrs)]
 	b.LastOffsetDelta = int32(len(b.Records) - 1)

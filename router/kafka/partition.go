@@ -42,6 +42,8 @@ type partition struct {
 	id     int32
 	leader *node // nil while there is none
 
+	earliestStamp int64 // see restamp
+
 	topicID     sarama.Uuid // that leaderEpoch belongs to
 	leaderEpoch int32
 

@@ -97,6 +97,7 @@ func (p *partition) launch(who identity, now time.Time) part {
 		p.number(who)
 	}
 	sent := part{partition: p, messages: *p.unsent(), who: p.who, sequence: p.baseSeq}
+	sent.earliestStamp = p.restamp(&sent.messages, now)
 	if p.inFlight > 0 {
 		sent.sequence = advance(sent.sequence, p.batch.n)
 		for _, earlier := range p.followers[:p.inFlight-1] {

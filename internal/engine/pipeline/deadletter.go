@@ -77,7 +77,7 @@ func (h *Handler) describeEvent() string {
 // buildDeadLetter replaces the record with the raw event: the content of a message,
 // or a row as JSON with its key, id and event headers.
 func (h *Handler) buildDeadLetter() {
-	h.record = router.Record{Partition: router.ByKey, Timestamp: time.Now().UnixMilli(), Headers: h.record.Headers[:0]}
+	h.record = router.Record{Partition: router.ByKey, Timestamp: time.Now().UnixMilli(), ClockTimestamp: true, Headers: h.record.Headers[:0]}
 	t := h.event.table
 	if t == nil {
 		h.record.Value = h.event.content

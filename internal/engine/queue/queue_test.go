@@ -55,7 +55,7 @@ func TestRecordsAreCopied(t *testing.T) {
 	t.Parallel()
 	record := func() *router.Record {
 		headers := []router.Header{{Key: "id", Value: []byte("1")}, {Key: "null"}, {Key: "empty", Value: []byte{}}}
-		return &router.Record{Topic: "t", Partition: router.ByKey, Key: []byte("key"), Value: []byte{}, Timestamp: 5, Headers: headers}
+		return &router.Record{Topic: "t", Partition: router.ByKey, Key: []byte("key"), Value: []byte{}, Timestamp: 5, ClockTimestamp: true, Headers: headers}
 	}
 	q, w := begun(defaultLimits)
 	reused := record()

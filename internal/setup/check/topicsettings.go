@@ -24,6 +24,9 @@ const (
 // defaultTimestampAfter is Kafka 4's default for timestampAfter.
 const defaultTimestampAfter = time.Hour
 
+// maxArrivalAge generously bounds the age of a timestamp from the relay's clock when its record reaches a broker.
+const maxArrivalAge = time.Minute
+
 // topicConfig holds the settings that a cluster reports for one topic.
 type topicConfig map[string]string
 
@@ -84,9 +87,9 @@ func (n *notes) compaction(check, policy string) {
 
 func (n *notes) timestampLimits(check, topic string, config topicConfig) {
 	for _, name := range []string{timestampBefore, timestampDifference} {
-		if ms, limited := config.limit(name); limited {
+		if ms, limited := config.limit(name); limited && (n.RouterOptions.EventTimestamp != "" || ms < maxArrivalAge.Milliseconds()) {
 			n.warn(check, alter(topic, name, int64(math.MaxInt64)),
-				"its %s is %d: the broker rejects records with an older timestamp, such as those that waited through a longer outage", name, ms)
+				"its %s is %d: the broker rejects records with an older timestamp, such as those that had to wait", name, ms)
 		}
 	}
 	switch ms, limited := config.limit(timestampAfter); {

@@ -31,7 +31,7 @@ func TestTopicSettingsThatRejectRecords(t *testing.T) {
 		"max.message.bytes":               "1048576",
 		"segment.bytes":                   "1048576",
 		"cleanup.policy":                  "compact,delete",
-		"message.timestamp.before.max.ms": "60000",
+		"message.timestamp.before.max.ms": "5000",
 		"message.timestamp.after.max.ms":  "0",
 	}
 	for name, value := range settings {
@@ -133,4 +133,17 @@ func (r *rig) awaitTopicWarnings(t *testing.T, want int) map[string]string {
 			t.Fatalf("want warnings about %d topics, got %q", want, warnings)
 		}
 	}
+}
+
+func TestLimitOnATimestampsAgeMattersOnlyWithAColumn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	limit := []kadm.AlterConfig{{Name: "message.timestamp.before.max.ms", Value: new("3600000")}}
+	if _, err := newAdmin(t, r.config.Kafka.BootstrapServers[0]).AlterTopicConfigs(t.Context(), limit, "outbox.event.Order"); err != nil {
+		t.Fatal(err)
+	}
+	r.awaitTopicWarnings(t, 0)
+	r.db.Exec(t, "ALTER TABLE outbox ADD due timestamp")
+	r.router.EventTimestamp = "due"
+	r.awaitTopicWarnings(t, 1)
 }
