@@ -62,6 +62,9 @@ type Topics struct {
 	Trial string                 // a name to find out with whether topics may be made; "" for none
 }
 
+// bootstrapGrace is how long a check waits for the other bootstrap servers, once one has responded.
+const bootstrapGrace = 2 * time.Second
+
 // Check asks a cluster as a Producer would, and makes, changes and sends
 // nothing; what is taken is one producer id. The error says that no address
 // answered, which Bootstrap tells in detail.
@@ -73,9 +76,10 @@ func Check(ctx context.Context, cfg Config, topics Topics) (*Facts, error) {
 	k := checker{ctx: ctx, cfg: &cfg}
 	s := &Facts{}
 	defer k.close()
-	for _, addr := range cfg.BootstrapServers {
-		s.Bootstrap = append(s.Bootstrap, Endpoint{addr, k.bootstrap(addr, new(brokerlist.List))})
-	}
+	bootstrap := connector(func(ctx context.Context, addr string) (*conn, error) {
+		return k.bootstrap(ctx, addr, new(brokerlist.List))
+	})
+	k.conn, s.Bootstrap = bootstrap.toEach(ctx, cfg.BootstrapServers, bootstrapGrace)
 	if k.conn == nil {
 		var failed unreachable
 		for _, e := range s.Bootstrap {
@@ -96,50 +100,43 @@ type checker struct {
 	brokers []*sarama.Broker // as the cluster names them
 }
 
-// reach connects to an address and keeps the first connection.
-func (k *checker) reach(addr string) error {
-	c, err := k.connect(addr)
-	if err == nil {
-		k.keepFirst(c)
-	}
-	return err
-}
-
-// bootstrap is reach for an address that must also list the brokers, which it stores in known.
-func (k *checker) bootstrap(addr string, known *brokerlist.List) error {
-	c, err := k.connect(addr)
+// bootstrap connects to an address that must also list the brokers, which it stores in known.
+func (k *checker) bootstrap(ctx context.Context, addr string, known *brokerlist.List) (*conn, error) {
+	c, err := k.connect(ctx, addr)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if _, err := c.learnBrokers(known); err != nil {
+	stop := context.AfterFunc(ctx, c.cut)
+	_, err = c.learnBrokers(known)
+	if !stop() {
+		err = fmt.Errorf("request metadata from broker %s: %w", addr, context.Cause(ctx))
+	}
+	if err != nil {
 		c.close()
-		return fmt.Errorf("%w; the address must be that of a broker's listener, and not of a controller's", err)
+		return nil, fmt.Errorf("%w; the address must be that of a broker's listener, and not of a controller's", err)
 	}
-	k.keepFirst(c)
-	return nil
+	return c, nil
 }
 
-func (k *checker) keepFirst(c *conn) {
-	if k.conn == nil {
-		k.conn = c
-	} else {
-		c.close()
+// brokerAddrs returns the addresses of k.brokers, in their order.
+func (k *checker) brokerAddrs() (addrs []string) {
+	for _, b := range k.brokers {
+		addrs = append(addrs, b.Addr())
 	}
+	return addrs
 }
 
 // checkAttempts take a few seconds, with the backoff between them.
 const checkAttempts = 8
 
 // connect retries while the broker limits new connections, which says nothing about the configuration.
-func (k *checker) connect(addr string) (*conn, error) {
+func (k *checker) connect(ctx context.Context, addr string) (*conn, error) {
 	for attempt := 1; ; attempt++ {
-		c := newConn(k.ctx, addr)
-		err := c.greet(k.cfg)
+		c, err := k.cfg.dialer(k.ctx)(ctx, addr)
 		if err == nil {
 			return c, nil
 		}
-		c.close()
-		if !errors.Is(err, errThrottled) || attempt == checkAttempts || backoff.Sleep(k.ctx, k.cfg.backoff(attempt)) != nil {
+		if !errors.Is(err, errThrottled) || attempt == checkAttempts || backoff.Sleep(ctx, k.cfg.backoff(attempt)) != nil {
 			return nil, err
 		}
 	}
@@ -157,8 +154,9 @@ func (k *checker) facts(s *Facts, want Topics) error {
 		return err
 	}
 	k.brokers = all.Brokers
-	for _, b := range k.brokers {
-		s.Brokers = append(s.Brokers, Endpoint{b.Addr(), k.reach(b.Addr())})
+	var spare *conn
+	if spare, s.Brokers = connector(k.connect).toEach(k.ctx, k.brokerAddrs(), k.cfg.controlTimeout()); spare != nil {
+		spare.close()
 	}
 	slices.SortFunc(s.Brokers, func(a, b Endpoint) int { return cmp.Compare(a.Addr, b.Addr) })
 	s.Identity = k.identity()
@@ -343,12 +341,13 @@ func (k *checker) leftToBrokers(name string) error {
 
 // brokerSetting asks a broker about itself: each tells its own settings only.
 func (k *checker) brokerSetting(name string) (string, error) {
-	b := k.brokers[0]
-	c, err := k.connect(b.Addr())
-	if err != nil {
-		return "", err
+	addrs := k.brokerAddrs()
+	c, failed := connector(k.connect).toAny(k.ctx, addrs)
+	if c == nil {
+		return "", failed
 	}
 	defer c.close()
+	b := k.brokers[slices.Index(addrs, c.addr)]
 	found, err := c.settings(sarama.BrokerResource, fmt.Sprint(b.ID()), name)
 	if err == nil && found[name] == "" {
 		err = fmt.Errorf("broker %s does not report %s", c.addr, name)

@@ -47,18 +47,28 @@ func (c *control) put(q *question) {
 		return
 	}
 	c.close()
-	for _, addr := range c.addresses(q) {
-		if c.life.Err() != nil {
-			return
+	// The wanted address gets its whole timeout, because only the controller may be able to answer.
+	if q.first != "" && c.askAny(q, []string{q.first}) {
+		return
+	}
+	c.askAny(q, c.addresses())
+}
+
+// askAny asks the brokers in the order in which they accept a connection, and reports whether one has answered.
+func (c *control) askAny(q *question, addrs []string) bool {
+	for len(addrs) > 0 && c.life.Err() == nil {
+		opened, failed := c.cfg.dialer(c.life).toAny(c.life, addrs)
+		if opened == nil {
+			q.failed = append(q.failed, failed...)
+			return false
 		}
-		c.conn = newConn(c.life, addr)
-		if err := c.conn.greet(c.cfg); err != nil {
-			q.failed = append(q.failed, err)
-		} else if c.asked(q) {
-			return
+		if c.conn = opened; c.asked(q) {
+			return true
 		}
 		c.close()
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == opened.addr })
 	}
+	return false
 }
 
 // asked reports whether there was an answer.
@@ -78,12 +88,9 @@ func (c *control) asked(q *question) bool {
 }
 
 // addresses are all that are known, in any order.
-func (c *control) addresses(q *question) []string {
+func (c *control) addresses() []string {
 	all := c.brokers.After(c.cfg.BootstrapServers)
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
-	if q.first != "" {
-		all = append([]string{q.first}, all...)
-	}
 	return all
 }
 

@@ -19,10 +19,8 @@ func NewReader(cfg Config) *kafkaread.Reader {
 }
 
 func (c *Config) dialReader(ctx context.Context, addr string) (kafkaread.Conn, error) {
-	opened := newConn(context.WithoutCancel(ctx), addr)
-	defer context.AfterFunc(ctx, opened.cut)()
-	if err := opened.greet(c); err != nil {
-		opened.close()
+	opened, err := c.dialer(context.WithoutCancel(ctx))(ctx, addr)
+	if err != nil {
 		return kafkaread.Conn{}, err
 	}
 	return kafkaread.Conn{Broker: opened.broker, Close: opened.close}, nil

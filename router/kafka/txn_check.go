@@ -208,15 +208,11 @@ func (p *Producer) MissingACLs(ctx context.Context, txn Transactions) error {
 	return access.missingACLs()
 }
 
-// inspectTransactions uses the first bootstrap server that is reachable.
+// inspectTransactions uses the bootstrap server that responds first.
 func (k *checker) inspectTransactions(txn Transactions) (*transactionAccess, error) {
 	var failed unreachable
-	for _, addr := range k.cfg.BootstrapServers {
-		err := k.reach(addr)
-		if err == nil {
-			return k.conn.inspectTransactions(k.cfg, txn)
-		}
-		failed = append(failed, err)
+	if k.conn, failed = connector(k.connect).toAny(k.ctx, k.cfg.BootstrapServers); k.conn == nil {
+		return nil, fmt.Errorf("connect to Kafka: %w", failed)
 	}
-	return nil, fmt.Errorf("connect to Kafka: %w", failed)
+	return k.conn.inspectTransactions(k.cfg, txn)
 }

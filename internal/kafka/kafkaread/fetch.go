@@ -129,7 +129,9 @@ func (r *Reader) fetch(ctx context.Context, p Partition, offset int64, size int3
 	switch {
 	case resp.ErrorCode != 0:
 		return nil, sarama.KError(resp.ErrorCode)
-	case block == nil: // as in a throttled response
+	case block == nil && resp.ThrottleTime > 0:
+		return nil, fmt.Errorf("the broker throttles this client for %v, and returns no records; raise its quota consumer_byte_rate", resp.ThrottleTime)
+	case block == nil:
 		return nil, sarama.ErrIncompleteResponse
 	case block.Err != sarama.ErrNoError:
 		return nil, block.Err

@@ -9,6 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -132,25 +134,38 @@ func (r *Reader) request(ctx context.Context, addr string, send func(*sarama.Bro
 
 // requestAny tries connected brokers first, then the other known ones, then the bootstrap servers and the shared brokers.
 func (r *Reader) requestAny(ctx context.Context, send func(*sarama.Broker) error) error {
-	var addrs []string
-	for addr := range r.conns {
-		addrs = append(addrs, addr)
-	}
-	addrs = append(append(addrs, r.brokers...), r.shared.After(r.cfg.Bootstrap)...)
+	untried := r.shared.After(slices.Concat(r.brokers, r.cfg.Bootstrap))
 	var errs []error
-	tried := map[string]bool{}
-	for _, addr := range addrs {
-		if tried[addr] {
-			continue
+	for len(r.conns) > 0 || len(untried) > 0 {
+		if len(r.conns) == 0 {
+			if failed, ok := r.connectAny(ctx, untried); !ok {
+				return errors.Join(append(errs, failed...)...)
+			}
 		}
-		tried[addr] = true
-		err := r.request(ctx, addr, send)
-		if err == nil {
-			return nil
+		for addr := range r.conns {
+			err := r.request(ctx, addr, send)
+			if err == nil {
+				return nil
+			}
+			errs = append(errs, err)
+			untried = slices.DeleteFunc(untried, func(other string) bool { return other == addr })
 		}
-		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// connectAny connects to the address that responds first.
+func (r *Reader) connectAny(ctx context.Context, addrs []string) (failed []error, ok bool) {
+	var mu sync.Mutex
+	return brokerlist.TryAny(ctx, addrs, brokerlist.ConnectHeadStart, func(ctx context.Context, addr string) error {
+		conn, err := r.cfg.Dial(ctx, addr)
+		if err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			r.conns[addr] = conn
+		}
+		return err
+	})
 }
 
 func (r *Reader) requestLeader(ctx context.Context, p Partition, send func(*sarama.Broker) error) error {

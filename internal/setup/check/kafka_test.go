@@ -3,6 +3,7 @@ package check_test
 import (
 	"encoding/json"
 	"reflect"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,19 @@ func brokenClusters(refusing string) []broken {
 func createAtController(r *rig) {
 	r.config.Kafka.TopicCreation.Enable = true
 	r.config.Kafka.BootstrapServers = r.config.Kafka.BootstrapServers[len(r.config.Kafka.BootstrapServers)-1:]
+}
+
+func TestSilentBootstrapServerIsOnlyAWarning(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts its connections
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = silent.Close() })
+	r := newRig(t, nil)
+	r.config.Kafka.BootstrapServers = append([]string{silent.Addr().String()}, r.config.Kafka.BootstrapServers...)
+	want := broken{check: "kafka.bootstrap.servers", level: check.Warning, message: silent.Addr().String() + ": no response"}
+	want.in(t, r.run(t))
 }
 
 func TestBrokenClusters(t *testing.T) {
