@@ -32,7 +32,7 @@ const (
 
 var (
 	comment    = regexp.MustCompile(`^\s*([#!].*)?$`)
-	assignment = regexp.MustCompile(`^([^\s=:]+(\s*=|:\S)|[A-Za-z_]\w*$|[\w-]+(\.[\w-]+)+\s+[^\s:]+$)`)
+	assignment = regexp.MustCompile(`^([^\s=:]+(\s*=|:[^\s\p{Z}])|[A-Za-z_]\w*$|[\w-]+(\.[\w-]+)+\s+[^\s:]+$)`)
 )
 
 // syntaxOf tells how the content is written, by its first line that is no comment: name=value, name:value without a
