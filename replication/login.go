@@ -45,8 +45,14 @@ func deniedLogin(config *pgx.ConnConfig, err error) error {
 	return err
 }
 
-// lacksLogin reports that the role has NOLOGIN, which shares its SQLSTATE with the rejections of pg_hba.conf.
-func lacksLogin(err error) bool {
-	pg, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && errclass.Reason(pg) == repair.ReasonAuth && strings.Contains(pg.Message, "not permitted to log in")
+// unusableRole adds the repair to a login that failed, or may have failed, because the role has NOLOGIN. Otherwise it returns nil.
+func unusableRole(config *pgx.ConnConfig, err error) error {
+	allow := "ALTER ROLE " + pgsession.Quote(config.User) + " LOGIN"
+	switch rejection := pgsession.RejectionOf(err); {
+	case rejection == pgsession.NoLogin:
+		return repair.SQL(repair.ForEveryUser(err), allow)
+	case rejection == pgsession.MissingRoleOrNoLogin && pgsession.RoleBehindPooler(config.User, err) == "":
+		return repair.SQL(fmt.Errorf("%w; if the role does not exist, create it with %s. Otherwise it lacks LOGIN", err, repair.SetupCommand()), allow)
+	}
+	return nil
 }

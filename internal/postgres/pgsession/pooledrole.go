@@ -2,6 +2,7 @@ package pgsession
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -13,7 +14,7 @@ const LoginSeparators = ".@"
 // RoleBehindPooler returns the role whose name or password the server has rejected, if that is only a part of the
 // login. Otherwise it returns "". A pooler for several projects, such as Supabase's, passes ROLE.PROJECT on as ROLE.
 func RoleBehindPooler(login string, err error) string {
-	const invalidAuthorization = "28" // the class of the SQLSTATE
+	const invalidPassword = "28P01"
 	rejection, rejected := errors.AsType[*pgconn.PgError](err)
 	end := strings.LastIndexAny(login, LoginSeparators)
 	if !rejected || end < 0 {
@@ -24,11 +25,11 @@ func RoleBehindPooler(login string, err error) string {
 	if strings.Contains(rejection.Message, "(EAUTHQUERY) user not found") {
 		return role
 	}
-	if !strings.HasPrefix(rejection.Code, invalidAuthorization) {
+	if rejection.Code != invalidPassword && !RejectionOf(err).MayLackRole() {
 		return ""
 	}
-	if strings.Contains(rejection.Message, `role "`+role+`" does not exist`) ||
-		strings.Contains(rejection.Message, `password authentication failed for user "`+role+`"`) {
+	// In every language, the message quotes the role that the server was given, but with that language's quotation marks.
+	if quoted := regexp.MustCompile(`["'\p{Pi}\p{Pf}„]\p{Zs}?` + regexp.QuoteMeta(role) + `\p{Zs}?["'\p{Pi}\p{Pf}]`); quoted.MatchString(rejection.Message) {
 		return role
 	}
 	return ""
