@@ -8,11 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/process/pagestyle"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 )
 
 //go:embed index.html
-var indexPage string
+var indexMarkup string
+
+var indexPage = strings.Replace(indexMarkup, "/* pagestyle */", pagestyle.CSS, 1)
 
 // index lists the endpoints for browsers. Other clients get the status.
 func index(pruner *prune.Pruner) http.HandlerFunc {

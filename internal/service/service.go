@@ -69,6 +69,9 @@ func New(s *settings.Settings, host Host) (*Service, error) {
 		Database: s.Database.Name(),
 		Brokers:  s.Kafka.BootstrapServers,
 		Options:  s.Set.Effective(),
+
+		TakeMaxDelay:    engine.TakeMaxDelay,
+		DeadLetterTopic: s.Kafka.DeadLetters.Topic,
 	})
 	pruner := s.NewPrunerWatcher(host.Registry, host.Log)
 	service := &Service{

@@ -55,6 +55,19 @@
     problems.push(`the page is ${document.documentElement.scrollWidth} wide in a window of ${document.documentElement.clientWidth}`);
   }
 
+  // A label that breaks inside a word is hard to read. A hyphen is a proper place to break.
+  for (const e of all.filter((e) => e.matches("th, dt, summary, label, h1, h2, #via") && !hidden(e))) {
+    const walker = document.createTreeWalker(e, NodeFilter.SHOW_TEXT);
+    while (walker.nextNode()) {
+      for (const word of walker.currentNode.data.matchAll(/\w+/g)) {
+        const range = new Range();
+        range.setStart(walker.currentNode, word.index);
+        range.setEnd(walker.currentNode, word.index + word[0].length);
+        if (range.getClientRects().length > 1) say(e, `it breaks inside "${word[0]}"`);
+      }
+    }
+  }
+
   // 1.4.3: text stands out from what is behind it.
   const canvas = Object.assign(document.createElement("canvas"), { width: 1, height: 1 }).getContext("2d", { willReadFrequently: true });
   const parse = (color) => {

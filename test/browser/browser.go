@@ -14,9 +14,11 @@ import (
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/cdproto/security"
 	"github.com/chromedp/chromedp"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/need"
@@ -121,6 +123,41 @@ func (tab *Tab) Go(t *testing.T, url string) {
 func (tab *Tab) Press(t *testing.T, key string) {
 	t.Helper()
 	tab.Do(t, chromedp.KeyEvent(key))
+}
+
+// Tap touches the screen at a point of the window, in CSS pixels.
+func (tab *Tab) Tap(t *testing.T, x, y float64) {
+	t.Helper()
+	call(t, tab, input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: input.DispatchTouchEventTypeTouchStart, TouchPoints: []*input.TouchPoint{{X: x, Y: y}}})
+	call(t, tab, input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: input.DispatchTouchEventTypeTouchEnd, TouchPoints: []*input.TouchPoint{}})
+}
+
+// Freeze suspends the page's timers and requests, as a browser may do with a background tab, until thaw is called.
+// The tab stays in the background after that.
+func (tab *Tab) Freeze(t *testing.T) (thaw func()) {
+	t.Helper()
+	call(t, tab, page.SetWebLifecycleState, page.SetWebLifecycleStateParams{State: page.SetWebLifecycleStateStateFrozen})
+	return func() {
+		call(t, tab, page.SetWebLifecycleState, page.SetWebLifecycleStateParams{State: page.SetWebLifecycleStateStateActive})
+	}
+}
+
+// TrustAnyCertificate lets the tab open a server whose certificate a test has issued.
+func (tab *Tab) TrustAnyCertificate(t *testing.T) {
+	t.Helper()
+	call(t, tab, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true})
+}
+
+// Text returns the visible text of the first element that matches a CSS selector.
+func (tab *Tab) Text(t *testing.T, selector string) string {
+	t.Helper()
+	return Eval[string](t, tab, fmt.Sprintf("document.querySelector(%q).innerText", selector))
+}
+
+// AwaitText waits until the first element that matches a CSS selector shows a phrase. Any white space counts as one space.
+func (tab *Tab) AwaitText(t *testing.T, selector, phrase string) {
+	t.Helper()
+	tab.Await(t, fmt.Sprintf(`document.querySelector(%q)?.innerText.replace(/\s+/g, " ").includes(%q)`, selector, phrase))
 }
 
 // Eval returns what an expression of JavaScript comes to, which may be a promise.

@@ -22,12 +22,6 @@ func RegisterGauges(reg prometheus.Registerer, slot string, status func() Status
 	withSlot(reg, slot).MustRegister(&collector{status: status})
 }
 
-// RegisterAvailable registers the result of /availablez, which depends on more than a Status.
-func RegisterAvailable(reg prometheus.Registerer, slot string, available func() error) {
-	opts := prometheus.GaugeOpts{Name: metricPrefix + "available", Help: "1 if /availablez returns 200, as it also does on a standby that can take over."}
-	withSlot(reg, slot).MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return boolValue(available() == nil) }))
-}
-
 type collector struct {
 	status func() Status
 }

@@ -29,6 +29,10 @@ var gauges = []gauge{
 		func(s *Status) float64 { return boolValue(s.Ready) },
 	},
 	{
+		describe("available", "1 if /availablez returns 200, as it also does on a standby that can take over."),
+		func(s *Status) float64 { return boolValue(s.Available) },
+	},
+	{
 		describe("unacked_events", "Events read and not acknowledged."),
 		func(s *Status) float64 { return float64(s.Unacked.Events) },
 	},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -24,9 +25,17 @@ const otherLabel = "other"
 type topicSeries struct {
 	label    string
 	events   atomic.Uint64
+	lastAck  atomic.Int64 // in Unix microseconds; 0 before the first
 	acked    prometheus.Counter
 	attempts prometheus.Counter
 	failures prometheus.Counter
+}
+
+func (s *topicSeries) lastAckTime() time.Time {
+	if micros := s.lastAck.Load(); micros != 0 {
+		return time.UnixMicro(micros)
+	}
+	return time.Time{}
 }
 
 // labelSet bounds the cardinality of the labels whose values come from row data.
@@ -105,7 +114,7 @@ func (l *labelSet) summarize(groups map[queue.Group]queue.Waiting) (map[string]T
 		if topic == otherLabel && series.events.Load() == 0 && waiting.Records == 0 {
 			continue // only dead letters with an invalid topic have passed through it
 		}
-		topics[topic] = Topic{Events: series.events.Load(), Waiting: waiting.Records, Oldest: waiting.Oldest}
+		topics[topic] = Topic{Events: series.events.Load(), Waiting: waiting.Records, Oldest: waiting.Oldest, LastAck: series.lastAckTime()}
 	}
 	return topics, byLabels
 }

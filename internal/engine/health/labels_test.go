@@ -24,7 +24,8 @@ func TestLabelCardinalityIsBounded(t *testing.T) {
 		m.Failed(topic)
 	}
 	topics, groups := m.labels.summarize(waiting)
-	if want := (Topic{Events: 4997, Waiting: 4999}); len(topics) != 4 || len(groups) != 4 || topics[otherLabel] != want {
+	if want := (Topic{Events: 4997, Waiting: 4999, LastAck: topics[otherLabel].LastAck}); want.LastAck.IsZero() ||
+		len(topics) != 4 || len(groups) != 4 || topics[otherLabel] != want {
 		t.Errorf("topics %v, groups %v; want 4 each, and %v for the rest", topics, groups, want)
 	}
 	for _, name := range []string{"events_total", "topic_attempts_total", "topic_failures_total"} {

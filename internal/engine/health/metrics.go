@@ -1,6 +1,8 @@
 package health
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	dto "github.com/prometheus/client_model/go"
@@ -50,7 +52,6 @@ func withSlot(reg prometheus.Registerer, slot string) prometheus.Registerer {
 func RegisterAll(reg prometheus.Registerer) {
 	NewMetrics(reg, "", DefaultMaxTopics)
 	RegisterGauges(reg, "", func() Status { return Status{} })
-	RegisterAvailable(reg, "", func() error { return nil })
 	RegisterProducerStats(reg, "", func() kafka.Stats { return kafka.Stats{} })
 }
 
@@ -116,6 +117,7 @@ func (m *Metrics) delays() Delays {
 func (m *Metrics) Acked(topic string, records, bytes int) {
 	series := m.labels.topic(topic)
 	series.events.Add(uint64(records))
+	series.lastAck.Store(time.Now().UnixMicro())
 	series.acked.Add(float64(records))
 	m.eventBytes.Add(float64(bytes))
 }

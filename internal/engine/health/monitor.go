@@ -26,6 +26,7 @@ type Monitor struct {
 	stopped <-chan struct{} // see SendsUntil
 
 	lastHeartbeat time.Time
+	maxDelay      time.Duration // since the last TakeMaxDelay
 }
 
 // NewMonitor returns a Monitor. maxAge is ready.max-age.
@@ -109,11 +110,26 @@ func (m *Monitor) Acked(done []*kafka.Message, now time.Time) {
 	m.recent.add(now, done)
 	m.dead.add(now, done)
 	micros := now.UnixMicro()
+	var longest int64
 	for _, message := range done {
 		if message.Committed != 0 {
-			m.metrics.latency.Observe(float64(max(0, micros-message.Committed)) / 1e6) // the clocks may differ
+			delay := max(0, micros-message.Committed) // the clock may have been set back
+			m.metrics.latency.Observe(float64(delay) / 1e6)
+			longest = max(longest, delay)
 		}
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.maxDelay = max(m.maxDelay, time.Duration(longest)*time.Microsecond)
+}
+
+// TakeMaxDelay returns the longest latency from commit to acknowledgement since its last call, so it can have only one caller.
+func (m *Monitor) TakeMaxDelay() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	longest := m.maxDelay
+	m.maxDelay = 0
+	return longest
 }
 
 // HeartbeatAcked counts a heartbeat in events_total and as the last acknowledgement, so that
@@ -132,6 +148,7 @@ type Components struct {
 	Kafka    kafka.Status
 	Registry *registry.Status // nil without a schema registry
 
+	StandbyKafka    error // why a standby cannot connect to Kafka, or nil
 	ExactlyOnce     bool
 	OpenDeadLetters *int64 // nil if unknown
 }
@@ -165,6 +182,7 @@ func (m *Monitor) Status(c Components) Status {
 			Oldest:      stats.Oldest,
 		},
 	}
+	s.StandbyKafka = c.StandbyKafka
 	s.ExactlyOnce, s.DeadLetters = c.ExactlyOnce, m.dead.read()
 	s.DeadLetters.Open = reportedOpen(&s, c.OpenDeadLetters)
 	s.Topics, s.waiting = m.metrics.labels.summarize(stats.Groups)

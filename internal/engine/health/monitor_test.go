@@ -45,6 +45,24 @@ func TestHeartbeatsAdvanceLastAckButDoNotHideAStall(t *testing.T) {
 	})
 }
 
+func TestMaxDelayIsThatOfTheSlowestEventSinceTheLastCall(t *testing.T) {
+	t.Parallel()
+	monitor := NewMonitor(NewMetrics(prometheus.NewRegistry(), "s", DefaultMaxTopics), queue.Limits{}, time.Hour)
+	now := time.UnixMilli(1_800_000_000_000)
+	acknowledge := func(delays ...time.Duration) {
+		var done []*kafka.Message
+		for _, delay := range delays {
+			done = append(done, &kafka.Message{Committed: now.Add(-delay).UnixMicro()})
+		}
+		monitor.Acked(done, now)
+	}
+	acknowledge(9*time.Millisecond, 201*time.Millisecond, 9*time.Millisecond)
+	acknowledge(9 * time.Millisecond)
+	if first, second := monitor.TakeMaxDelay(), monitor.TakeMaxDelay(); first != 201*time.Millisecond || second != 0 {
+		t.Errorf("the maximum is %s, and then %s", first, second)
+	}
+}
+
 func TestEventsThatWaitBeforeTheQueueEndReadiness(t *testing.T) {
 	t.Parallel()
 	for name, stall := range map[string]func(*Components){

@@ -17,8 +17,8 @@ const (
 	retryGrace = 5 * time.Second
 )
 
-// Evaluate returns s with its readiness filled in. A relay is ready only while new
-// events would reach Kafka. It is a pure function, and the only rule behind /readyz.
+// Evaluate returns s with its verdicts filled in, including those in its map of topics. A relay is ready only while
+// new events would reach Kafka. It depends only on its arguments, and is the only rule behind /readyz and /availablez.
 func Evaluate(s Status, maxAge time.Duration) Status {
 	s.NotStreaming, s.Kafka.Problem = s.readProblem(), s.sendProblem()
 	s.Behind = s.behindProblem(maxAge)
@@ -35,6 +35,9 @@ func Evaluate(s Status, maxAge time.Duration) Status {
 	}
 	s.NotReady = strings.Join(slices.DeleteFunc(problems, func(p string) bool { return p == "" }), "\n")
 	s.Ready = s.NotReady == ""
+	s.NotAvailable = s.availabilityProblem()
+	s.Available = s.NotAvailable == ""
+	s.markStuckTopics()
 	return s
 }
 
@@ -44,7 +47,7 @@ func (s *Status) readProblem() string {
 	if s.Mode == progress.Polls {
 		inactive = "not polling"
 	}
-	switch silence := s.age(s.LastReceived); {
+	switch {
 	case s.State == PhaseWaitingForSlot && s.Unreachable != "":
 		return "standby: " + s.Unreachable
 	case s.State == PhaseWaitingForSlot && s.WaitingForPID == 0:
@@ -59,8 +62,8 @@ func (s *Status) readProblem() string {
 		return fmt.Sprintf("%s (%s)", inactive, s.State)
 	case !s.LostSince.IsZero() && s.HeldBack == "": // otherwise that is the reason, and the failure is over
 		return "nothing has been relayed since the last failure: " + s.LastError
-	case silence > maxSilence:
-		return fmt.Sprintf("PostgreSQL has sent nothing for %s", silence.Round(time.Second))
+	case s.Silent():
+		return fmt.Sprintf("PostgreSQL has sent nothing for %s", s.age(s.LastReceived).Round(time.Second))
 	case s.sendingStopped && s.Unreachable == "":
 		return inactive + " (between sessions)"
 	}
@@ -110,6 +113,9 @@ func (s *Status) sendProblem() string {
 	}
 	return ""
 }
+
+// Silent reports that PostgreSQL has stopped responding to a running session.
+func (s *Status) Silent() bool { return s.age(s.LastReceived) > maxSilence }
 
 // RegistryDown reports that events are waiting for the schema registry.
 func (s *Status) RegistryDown() bool {

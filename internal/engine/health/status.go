@@ -1,4 +1,4 @@
-// Package health reports the state of a relay. One Status feeds /status, /readyz, the
+// Package health reports the state of a relay. One Status feeds /status, the probes, the
 // gauges and the status page, so they cannot disagree.
 package health
 
@@ -17,6 +17,8 @@ type Status struct {
 	Ready        bool   `json:"ready"`
 	NotReady     string `json:"not_ready,omitempty"`     // all reasons, one per line
 	NotStreaming string `json:"not_streaming,omitempty"` // why no events are read
+	Available    bool   `json:"available"`
+	NotAvailable string `json:"not_available,omitempty"`
 	source.Status
 	Unacked  Unacked          `json:"unacked"`
 	Kafka    Kafka            `json:"kafka"`
@@ -30,6 +32,8 @@ type Status struct {
 
 	// Behind says that PostgreSQL is late in sending its WAL, if nothing else explains that.
 	Behind string `json:"-"`
+	// StandbyKafka is why a standby cannot connect to Kafka, or nil.
+	StandbyKafka error `json:"-"`
 
 	At      time.Time `json:"-"`
 	waiting map[queue.Group]queue.Waiting
@@ -85,6 +89,8 @@ type Topic struct {
 	Events  uint64    `json:"events"` // acknowledged since startup
 	Waiting int       `json:"waiting,omitempty"`
 	Oldest  time.Time `json:"oldest,omitzero"`
+	LastAck time.Time `json:"last_ack,omitzero"`
+	Stuck   bool      `json:"stuck,omitempty"` // Kafka has a problem, and acknowledges none of the waiting events
 }
 
 // Delays sums the latencies from commit to acknowledgement.

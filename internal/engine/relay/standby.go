@@ -3,7 +3,6 @@ package relay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -17,8 +16,6 @@ const (
 	pingRetryInterval = time.Second
 )
 
-var errKafkaUnchecked = errors.New("the connection to Kafka has not been checked yet")
-
 // standbyWatch records whether a standby can connect to Kafka. A standby has no session, so a
 // wrong address or password would otherwise show only after a rollout has stopped the leader.
 type standbyWatch struct {
@@ -29,7 +26,7 @@ type standbyWatch struct {
 }
 
 func newStandbyWatch() *standbyWatch {
-	return &standbyWatch{entered: make(chan struct{}, 1), kafka: errKafkaUnchecked}
+	return &standbyWatch{entered: make(chan struct{}, 1), kafka: health.ErrKafkaUnchecked}
 }
 
 // wake reports that the relay is a standby.
@@ -73,7 +70,7 @@ func (r *Relay) watchKafkaWhileStandby(ctx context.Context) (stop func()) {
 }
 
 func (r *Relay) pingWhileStandby(ctx context.Context) {
-	defer r.standby.set(errKafkaUnchecked)
+	defer r.standby.set(health.ErrKafkaUnchecked)
 	failures := logging.NewRepeated(r.cfg.Log, "standby cannot connect to Kafka, so it could not take over", "standby can connect to Kafka again")
 	for r.Status().State == health.PhaseWaitingForSlot {
 		err := r.cfg.Producer.Ping(ctx)
@@ -97,19 +94,8 @@ func (r *Relay) pingWhileStandby(ctx context.Context) {
 // Available returns nil if the relay is ready, only waits for PostgreSQL to decode its WAL, or is a standby
 // that can take over. Otherwise it returns the text for /availablez.
 func (r *Relay) Available() error {
-	status := r.Status()
-	switch {
-	case status.Ready, status.NotReady == status.Behind: // no other relay would receive the WAL sooner
-		return nil
-	case status.State != health.PhaseWaitingForSlot:
-		return errors.New(status.NotReady)
-	case status.Unreachable != "":
-		return fmt.Errorf("standby cannot take over: %s", status.Unreachable)
-	case status.Catalog.Tables != "":
-		return fmt.Errorf("standby cannot take over: %s", status.Catalog.Tables)
-	}
-	if err := r.standby.kafkaProblem(); err != nil {
-		return fmt.Errorf("standby cannot take over: %w", err)
+	if status := r.Status(); !status.Available {
+		return errors.New(status.NotAvailable)
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
-	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/test/browser"
 )
 
@@ -27,10 +26,11 @@ func shot(t *testing.T, tab *browser.Tab, name string, look browser.Look, whole 
 		return
 	}
 	tab.Set(t, look)
-	if err := os.MkdirAll(*images, 0o755); err != nil {
+	path := filepath.Join(*images, name+".png")
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	tab.Screenshot(t, filepath.Join(*images, name+".png"), whole)
+	tab.Screenshot(t, path, whole)
 }
 
 // seen opens a page, waits until it shows a title, and checks that a person can use it.
@@ -52,14 +52,8 @@ func seen(t *testing.T, url, title string) *browser.Tab {
 	return tab
 }
 
-func text(t *testing.T, tab *browser.Tab, selector string) string {
-	t.Helper()
-	return browser.Eval[string](t, tab, `document.querySelector("`+selector+`").innerText`)
-}
-
 // Each state is told in the page's own way, and a person can use the page in all of them.
 func TestStatesInABrowser(t *testing.T) {
-	now := time.Now()
 	for _, test := range []struct {
 		image, title string
 		look         browser.Look
@@ -69,24 +63,25 @@ func TestStatesInABrowser(t *testing.T) {
 	}{
 		{"status-light", "Streaming.", browser.Light, func(*health.Status) {}, func(ago int) bool { return ago > 520 && ago < 560 },
 			`document.querySelectorAll("#topics tr").length == 4 && Number(document.querySelector("#topics td.n").textContent) > 100`},
-		{"status-kafka-down", "Kafka is unreachable.", browser.Light, func(v *health.Status) { brokersGone(v, now.Add(-72*time.Second)) }, func(ago int) bool { return ago < 72 },
+		{"status-kafka-down", "Kafka is unreachable.", browser.Light, brokersGone, func(ago int) bool { return ago < 72 },
 			`document.querySelector("#kafka .bad") !== null && document.querySelector("#log .warn") !== null`},
 		{"status-slot-lost", "The slot is lost.", browser.Dark, endedLost, nil,
 			`document.querySelector("#detail").textContent.includes("exit code 3") && document.querySelector("#reason").textContent.includes("when_needed")`},
+		{"status-stuck-topics", "Events of 2 topics are stuck.", browser.Light, topicsMissing, nil,
+			`document.querySelector("#stuck").innerText.replace(/\s+/g, " ").endsWith("outbox.event.Invoice 4 17 s outbox.event.Refund 21 42 s")`},
 		{"status-polling", "Catching up.", browser.Light, pollingBacklog, nil,
 			`document.querySelector("#retained").textContent === "42,989" &&
 				!/slot|WAL/.test([...document.querySelectorAll("header, .tiles, #charts, #slot")].map((e) => e.textContent).join())`},
-		{"status-snapshot", "Relaying a snapshot.", browser.Light, func(v *health.Status) {
-			v.State, v.Ready = health.PhaseSnapshot, false
-			v.Progress = &source.Progress{Since: now.Add(-22 * time.Second), Events: 1_210_368, EventsPerSecond: 55_017, Done: 0.3, SecondsLeft: 50.7}
-		}, nil, `document.querySelector("#progress").value === 0.3`},
+		{"status-snapshot", "Relaying a snapshot.", browser.Light, snapshot, nil, `document.querySelector("#progress").value === 0.3`},
 	} {
 		t.Run(test.image, func(t *testing.T) {
+			now := time.Now()
 			f := streamingRelay(now)
-			f.set(test.state)
+			if test.title != "Streaming." {
+				f = stillRelay(now, test.state)
+			}
 			p := newPage(f)
 			if test.title != "Streaming." {
-				f.step, f.oldest = nil, 72*time.Second
 				write(t, p.cfg.Log)
 			}
 			remember(p, now, test.bad)
@@ -133,7 +128,7 @@ func TestKeyboardInABrowser(t *testing.T) {
 	}
 	shot(t, tab, "status-moment", browser.Light, false)
 	tab.Press(t, kb.End)
-	if got := text(t, tab, "#moment"); got != "" {
+	if got := tab.Text(t, "#moment"); got != "" {
 		t.Errorf("at the end it still shows %q", got)
 	}
 	browser.Eval[bool](t, tab, `(document.querySelectorAll("details").forEach((d) => d.open = true), true)`)
@@ -164,7 +159,7 @@ func TestForeignTextInABrowser(t *testing.T) {
 	f.now.Recent[0].ID, f.now.Recent[0].Topic = evil, evil
 	url, _ := serve(t, newPage(f))
 	tab := seen(t, url, "Streaming.")
-	if got := text(t, tab, "#topics td"); got != evil {
+	if got := tab.Text(t, "#topics td"); got != evil {
 		t.Errorf("the topic is shown as %q", got)
 	}
 	browser.Eval[bool](t, tab, `(document.body.insertAdjacentHTML("beforeend", '<a id="trap" onclick="window.evil=1">x</a>'), document.querySelector("#trap").click(), true)`)
@@ -184,10 +179,10 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 	f.now.Recent[2].ID = strings.Repeat("f", 64)
 	f.now.DeadLetters = health.DeadLetters{Total: 2, Open: new(int64(2)), LastAt: now, LastReason: "MESSAGE_TOO_LARGE"}
 	p := newPage(f)
-	p.samples.take(now.Add(-time.Minute), health.Status{Session: health.Session{State: health.PhaseWaitingForSlot}})
-	p.samples.take(now.Add(-59*time.Second), health.Status{Session: health.Session{State: health.PhaseBackingOff}})
+	p.samples.take(now.Add(-time.Minute), health.Status{Session: health.Session{State: health.PhaseWaitingForSlot}}, 0)
+	p.samples.take(now.Add(-59*time.Second), health.Status{Session: health.Session{State: health.PhaseBackingOff}}, 0)
 	url, _ := serve(t, p)
-	tab := seen(t, url, "Streaming.")
+	tab := seen(t, url, "Streaming, with 2 open dead letters.")
 	for _, width := range []int64{1024, 1280} {
 		tab.Set(t, browser.Look{Width: width, Height: 800})
 		if hidden := browser.Eval[int](t, tab, `((box) => box.scrollWidth - box.clientWidth)(document.querySelector("#recent").parentElement)`); hidden > 0 {
@@ -197,7 +192,7 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 	if tone := browser.Eval[string](t, tab, `document.body.dataset.tone`); tone != string(Wait) {
 		t.Errorf("the headline's tone is %s", tone)
 	}
-	if facts := text(t, tab, "#kafka"); !strings.Contains(facts, "2 since startup") || !strings.Contains(facts, "Open dead letters") {
+	if facts := tab.Text(t, "#kafka"); !strings.Contains(facts, "2 since startup") || !strings.Contains(facts, "Open dead letters") {
 		t.Errorf("the dead letters are not counted in %q", facts)
 	}
 	for selector, want := range map[string]string{
@@ -206,7 +201,7 @@ func TestDeadLettersGuaranteeAndStandbyInABrowser(t *testing.T) {
 		"#kafka":       "exactly once",
 		".legend":      "standby",
 	} {
-		if got := text(t, tab, selector); !strings.Contains(got, want) {
+		if got := tab.Text(t, selector); !strings.Contains(got, want) {
 			t.Errorf("%s shows %q, want %q", selector, got, want)
 		}
 	}
@@ -239,7 +234,7 @@ func TestAwayAndBackInABrowser(t *testing.T) {
 	tab.Await(t, `document.querySelector("#title").textContent === "Streaming." && document.querySelector("#lag").textContent !== "–"`)
 	away.Store(true)
 	tab.Await(t, `document.querySelector("#title").textContent === "The relay is not responding."`)
-	if got := text(t, tab, "#detail"); !strings.Contains(got, "Last known state: Streaming.") {
+	if got := tab.Text(t, "#detail"); !strings.Contains(got, "Last known state: Streaming.") {
 		t.Errorf("got %q", got)
 	}
 	for _, problem := range browser.Audit(t, tab) {

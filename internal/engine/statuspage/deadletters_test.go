@@ -24,7 +24,7 @@ func TestAdviceFollowsTheOpenDeadLetters(t *testing.T) {
 		"untracked and recent": {health.DeadLetters{Total: 1, LastAt: now}, true},
 		"untracked and old":    {health.DeadLetters{Total: 1, LastAt: yesterday}, false},
 	} {
-		if advice, _ := risk(&health.Status{DeadLetters: test.dead}, now); strings.Contains(advice, "-resend dead-letters") != test.advice {
+		if advice := describe(&health.Status{At: now, Ready: true, DeadLetters: test.dead}, deadLetterTopic).Advice; strings.Contains(advice, "-resend dead-letters") != test.advice {
 			t.Errorf("%s: the advice is %q", name, advice)
 		}
 	}

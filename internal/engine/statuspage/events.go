@@ -54,7 +54,7 @@ func (p *Page) ServeEvents(w http.ResponseWriter, r *http.Request) {
 func (p *Page) addEvents(stream *eventStream, rates *topicRates) {
 	status, now := p.cfg.Status(), time.Now()
 	lines, total := p.cfg.Log.Lines()
-	stream.add("words", wordsEvent{Words: describe(&status, now), Final: status.State == health.PhaseEnded})
+	stream.add("words", wordsEvent{Words: describe(&status, p.cfg.DeadLetterTopic), Final: status.State == health.PhaseEnded})
 	stream.add("state", newStateEvent(&status, p.began))
 	for _, s := range p.samples.latest(1) {
 		stream.add("point", newPointEvent(s))

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// clockFormat writes a time of day, which must be in UTC.
+const clockFormat = "15:04:05 UTC"
+
 // number writes an integer with commas: 4,211.
 func number[T int | int64 | uint64](n T) string {
 	s := strconv.FormatInt(int64(n), 10)
@@ -13,6 +16,14 @@ func number[T int | int64 | uint64](n T) string {
 		s = s[:i] + "," + s[i:]
 	}
 	return s
+}
+
+// count writes a number with its noun: 1 event, 4,211 events.
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return number(n) + " " + noun + "s"
 }
 
 // size writes an amount of memory in powers of 1024, as PostgreSQL does.

@@ -5,32 +5,44 @@ package statuspage
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
-	_ "embed"
+	"embed"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"html/template"
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/process/pagestyle"
 )
 
 var (
 	//go:embed assets/page.html
 	markup string
-	//go:embed assets/page.css
-	style string
-	//go:embed assets/page.js
-	script string
+	//go:embed assets/*.js
+	scriptFiles embed.FS
 )
+
+// script is one module, in which each file may use the names of those before it.
+var script = concatenate("format.js", "dom.js", "headline.js", "history.js", "charts.js", "cursor.js", "facts.js", "lists.js", "main.js")
+
+func concatenate(names ...string) string {
+	var all []byte
+	for _, name := range names {
+		text, err := scriptFiles.ReadFile("assets/" + name)
+		if err != nil {
+			panic("statuspage: " + err.Error()) // the files are embedded
+		}
+		all = append(all, text...)
+	}
+	return string(all)
+}
 
 // Config is what the page shows. Everything must be set.
 type Config struct {
@@ -42,6 +54,9 @@ type Config struct {
 	Brokers  []string
 	Options  []options.Setting // effective values, secrets hidden
 	PProf    bool              // profiles are served
+
+	TakeMaxDelay    func() time.Duration // the longest latency of the events that were acknowledged since its last call
+	DeadLetterTopic string               // empty without dead letters
 }
 
 // Page is the page of one relay, and what it asks for. Use New, then Run while it is served.
@@ -63,22 +78,24 @@ func New(cfg Config) *Page {
 			changed++
 		}
 	}
+	began := time.Now()
 	var html bytes.Buffer
 	err := template.Must(template.New("page").Parse(markup)).Execute(&html, struct {
 		Config
-		Changed int // options that are not at their default
+		Changed int    // options that are not at their default
+		Started string // as in /status, which tells the script when another process responds
 		Style   template.CSS
 		Script  template.JS
-	}{cfg, changed, template.CSS(style), template.JS(script)})
+	}{cfg, changed, began.Format(time.RFC3339Nano), template.CSS(pagestyle.CSS), template.JS(script)})
 	if err != nil {
 		panic("statuspage: " + err.Error()) // the template and what it is given are ours
 	}
-	return &Page{cfg: cfg, html: html.Bytes(), began: time.Now(), stopped: make(chan struct{})}
+	return &Page{cfg: cfg, html: html.Bytes(), began: began, stopped: make(chan struct{})}
 }
 
 // policy lets the page load its own style and script, told by their hashes, and ask the relay; nothing else.
 var policy = fmt.Sprintf("default-src 'none'; style-src %s; script-src %s; connect-src 'self'; img-src data:; "+
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'", hash(style), hash(script))
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'", hash(pagestyle.CSS), hash(script))
 
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text))
@@ -112,126 +129,12 @@ type warnings struct {
 // Status is what /status shows as JSON. Samples come only with the parameter since, which is the time of the last one that
 // is known, in milliseconds since 1970.
 func (p *Page) Status(r *http.Request) any {
-	now := time.Now()
-	a := answer{At: now, Started: p.began, Status: p.cfg.Status()}
+	a := answer{Started: p.began, Status: p.cfg.Status()}
+	a.At = a.Status.At
 	a.Warnings.Lines, a.Warnings.Total = p.cfg.Log.Lines()
 	if since, err := strconv.ParseInt(r.FormValue("since"), 10, 64); err == nil {
-		a.Samples = p.samples.after(now, since)
+		a.Samples = p.samples.after(time.Now(), since)
 	}
-	a.Summary = describe(&a.Status, now)
+	a.Summary = describe(&a.Status, p.cfg.DeadLetterTopic)
 	return a
-}
-
-const (
-	// every is how often a sample is taken, and the page asks.
-	every = time.Second
-	// kept is how many samples are remembered: 15 minutes.
-	kept = 900
-	// unknown stands for a value that could not be measured.
-	unknown = -1
-)
-
-// sample is a line of numbers: its time in milliseconds since 1970, the lag in microseconds, events acknowledged since the
-// sample before, bytes of WAL that the server keeps, 1 if the relay was ready, the backlog in a polled table, and 1 if the
-// relay was a standby.
-type sample [7]int64
-
-// samples remembers how the relay was.
-type samples struct {
-	mu     sync.Mutex
-	ring   [kept]sample
-	count  int
-	asked  time.Time     // when a page last wanted samples
-	events uint64        // at the last sample, as the next
-	delays health.Delays // of those events
-}
-
-// Run takes a sample each second until ctx is done.
-func (p *Page) Run(ctx context.Context) {
-	defer close(p.stopped)
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for now := time.Now(); ; {
-		p.samples.take(now, p.cfg.Status())
-		select {
-		case <-ctx.Done():
-			return
-		case now = <-ticker.C:
-		}
-	}
-}
-
-// Linger returns when a browser that watches has had the time to ask once more, for the last words of a relay that has ended.
-func (p *Page) Linger() {
-	p.samples.mu.Lock()
-	watched := time.Since(p.samples.asked) < 2*every
-	p.samples.mu.Unlock()
-	if watched {
-		<-time.After(every + every/2)
-	}
-}
-
-func (s *samples) take(now time.Time, v health.Status) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	events := v.Acked()
-	x := sample{now.UnixMilli(), unknown, int64(events - s.events), unknown, 0, unknown}
-	if v.NotStreaming == "" || v.State == health.PhaseSnapshot {
-		x[1] = lag(now, v.Unacked.Oldest, v.Delays.Events-s.delays.Events, v.Delays.Seconds-s.delays.Seconds).Microseconds()
-	}
-	if v.Lag != nil {
-		x[3] = v.Lag.RetainedBytes
-	}
-	if v.Ready {
-		x[4] = 1
-	}
-	if v.State == health.PhaseWaitingForSlot {
-		x[6] = 1
-	}
-	if v.Polling != nil && v.Polling.Error == "" {
-		x[5] = v.Polling.Ready
-	}
-	s.add(x)
-	s.events, s.delays = events, v.Delays
-}
-
-// lag is how late events are: those that arrived since the last sample on average, or the oldest that is on its way if
-// that is later.
-func lag(now, oldest time.Time, events uint64, seconds float64) (late time.Duration) {
-	if events > 0 {
-		late = time.Duration(seconds / float64(events) * float64(time.Second))
-	}
-	if !oldest.IsZero() {
-		late = max(late, now.Sub(oldest))
-	}
-	return late
-}
-
-func (s *samples) add(x sample) {
-	s.ring[s.count%kept] = x
-	s.count++
-}
-
-// latest returns up to n of the newest samples, oldest first.
-func (s *samples) latest(n int) (out []sample) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := max(0, s.count-min(n, kept)); i < s.count; i++ {
-		out = append(out, s.ring[i%kept])
-	}
-	return out
-}
-
-// after returns the samples from behind a time, oldest first, and remembers that a page wants them.
-func (s *samples) after(now time.Time, since int64) []sample {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.asked = now
-	var out []sample
-	for i := max(0, s.count-kept); i < s.count; i++ {
-		if x := s.ring[i%kept]; x[0] > since {
-			out = append(out, x)
-		}
-	}
-	return out
 }

@@ -1,12 +1,14 @@
 package statuspage
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
@@ -70,18 +72,51 @@ func TestSamples(t *testing.T) {
 
 func TestOneSample(t *testing.T) {
 	t.Parallel()
-	f := streamingRelay(noon)
-	f.step, f.oldest = nil, 0
-	var s samples
-	s.take(noon, f.Status())
-	f.set(func(v *health.Status) { v.Topics["outbox.event.Order"] = health.Topic{Events: 1_204_518} })
-	s.take(noon.Add(time.Second), f.Status())
-	f.set(func(v *health.Status) { v.Lag, v.Ready, v.NotStreaming = nil, false, "gone" })
-	s.take(noon.Add(2*time.Second), f.Status())
-	got := s.after(noon, noon.UnixMilli())
-	want := []sample{{noon.UnixMilli() + 1000, 14_000, 7, 23_068_672, 1, unknown}, {noon.UnixMilli() + 2000, unknown, 0, unknown, 0, unknown}}
-	if len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
-		t.Errorf("got %v, want %v", got, want)
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		change   func(*health.Status)
+		maxDelay time.Duration
+		want     sample // without its time
+	}{
+		"one slow event":     {func(*health.Status) {}, 201 * ms, sample{0, 201_000, 7, 23_068_672, 1, unknown}},
+		"an older one waits": {func(v *health.Status) { v.Unacked.Oldest = noon.Add(-900 * ms) }, 14 * ms, sample{0, 900_000, 7, 23_068_672, 1, unknown}},
+		"idle":               {func(*health.Status) {}, 0, sample{0, 0, 7, 23_068_672, 1, unknown}},
+		"frozen PostgreSQL":  {postgresFrozen, 0, sample{0, unknown, 7, unknown, 0, unknown}},
+		"bulk job":           {bulkJob, 0, sample{0, unknown, 7, 23_068_672, 0, unknown}},
+	} {
+		f := stillRelay(noon, test.change)
+		var s samples
+		before := f.Status()
+		s.events = before.Acked() - 7
+		s.take(noon, f.Status(), test.maxDelay)
+		test.want[0] = noon.UnixMilli()
+		if got := s.latest(1)[0]; got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+// A healthy start is not an outage, but a start that hangs or fails is.
+func TestHistoryBeginsAfterTheFirstConnection(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		state func(*health.Status)
+		after time.Duration
+		want  int // samples, including the one at the end
+	}{
+		"connecting": {connecting, 2500 * time.Millisecond, 1},
+		"hanging":    {connecting, startupTime + 1500*time.Millisecond, 3},
+		"failing":    {postgresDown, 2500 * time.Millisecond, 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPage(stillRelay(time.Now(), test.state))
+			ctx, cancel := context.WithTimeout(t.Context(), test.after)
+			defer cancel()
+			p.Run(ctx)
+			if got := p.samples.latest(kept); len(got) != test.want {
+				t.Errorf("%s: the samples are %v, want %d", name, got, test.want)
+			}
+		})
 	}
 }
 

@@ -23,30 +23,35 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is a relay that says what a test wants.
+// fake is a relay that reports what a test wants. Its verdicts are the real ones.
 type fake struct {
 	mu     sync.Mutex
 	now    health.Status
 	step   map[string]uint64 // added to the topics each second
 	since  time.Time         // when the topics had the totals in now
 	oldest time.Duration     // age of the oldest event, as it stays
+	still  bool              // the time of the status does not advance
 }
 
 func (f *fake) Status() health.Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.now
-	if f.oldest > 0 {
-		now.Unacked.Oldest = time.Now().Add(-f.oldest)
+	if !f.still {
+		now.At = time.Now()
+		if !now.LastReceived.IsZero() {
+			now.LastReceived = now.At
+		}
+	}
+	if f.oldest > 0 && now.Unacked.Events > 0 {
+		now.Unacked.Oldest = now.At.Add(-f.oldest)
 	}
 	now.Topics = make(map[string]health.Topic)
 	for name, t := range f.now.Topics {
-		t.Events += uint64(time.Since(f.since).Seconds() * float64(f.step[name]))
+		t.Events += uint64(now.At.Sub(f.since).Seconds() * float64(f.step[name]))
 		now.Topics[name] = t
 	}
-	now.Delays.Events = now.Acked()
-	now.Delays.Seconds = 0.014 * float64(now.Delays.Events)
-	return now
+	return health.Evaluate(now, time.Minute)
 }
 
 // set changes what the relay says.
@@ -64,7 +69,7 @@ func streamingRelay(now time.Time) *fake {
 		step: map[string]uint64{"outbox.event.Order": 412, "outbox.event.Payment": 208, "outbox.event.Shipment": 77, "outbox.event.Customer": 6},
 	}
 	f.now = health.Status{
-		Session: health.Session{State: health.PhaseStreaming, Since: now.Add(-3 * time.Hour)}, Ready: true, At: now,
+		Session: health.Session{State: health.PhaseStreaming, Since: now.Add(-3 * time.Hour)}, At: now,
 		Status: source.Status{
 			Mode: progress.Streams, Slot: "outbox_relay", Publication: "outbox_relay",
 			SystemID: "7423981204556127081", Timeline: 3, ReceivedLSN: "5/A2F00128", ConfirmedLSN: "5/A2EFFD60",
@@ -73,7 +78,7 @@ func streamingRelay(now time.Time) *fake {
 		},
 		Unacked: health.Unacked{Events: 3, Bytes: 91_000, LimitEvents: 65536, LimitBytes: 8 << 20},
 		Kafka:   health.Kafka{Status: kafka.Status{Connected: true, LastAck: now, Requests: 1, InFlight: 3}},
-		Topics:  map[string]health.Topic{"outbox.event.Order": {Events: 1_204_511}, "outbox.event.Payment": {Events: 618_220}, "outbox.event.Shipment": {Events: 240_118}, "outbox.event.Customer": {Events: 31_402}},
+		Topics:  map[string]health.Topic{"outbox.event.Order": {Events: 1_204_511, Waiting: 3, LastAck: now}, "outbox.event.Payment": {Events: 618_220}, "outbox.event.Shipment": {Events: 240_118}, "outbox.event.Customer": {Events: 31_402}},
 	}
 	for i, name := range []string{"Order", "Order", "Payment", "Order", "Shipment", "Payment", "Order", "Customer", "Order", "Payment", "Order", "Shipment", "Order", "Order", "Payment", "Order", "Order", "Payment"} {
 		f.now.Recent = append(f.now.Recent, health.Event{
@@ -83,6 +88,8 @@ func streamingRelay(now time.Time) *fake {
 	}
 	return f
 }
+
+const deadLetterTopic = "shop-outbox.dead"
 
 var someOptions = []options.Setting{
 	{Name: "database.url", Value: "postgres://outbox_relay@db.internal:5432/shop?sslmode=verify-full", Source: options.Source{Kind: options.Flag}},
@@ -98,6 +105,7 @@ func newPage(f *fake) *Page {
 	return New(Config{
 		Status: f.Status, Log: &logging.Recent{}, Version: "0.0.0-dev",
 		Slot: f.now.Slot, Database: "outbox_relay@db.internal:5432/shop", Brokers: []string{"kafka-1:9092", "kafka-2:9092"}, Options: someOptions,
+		TakeMaxDelay: func() time.Duration { return 14 * time.Millisecond }, DeadLetterTopic: deadLetterTopic,
 	})
 }
 
@@ -127,7 +135,10 @@ func remember(p *Page, now time.Time, bad func(ago int) bool) {
 		p.samples.add(y)
 	}
 	v := p.cfg.Status()
-	p.samples.delays, p.samples.events = v.Delays, v.Acked()-1303 // so that the next sample is like these
+	p.samples.events = v.Acked()
+	if v.Ready {
+		p.samples.events -= 650 // so that the next sample is like these
+	}
 }
 
 // serve runs a page until the function it returns is called, or the test ends.
