@@ -140,6 +140,20 @@ func TestLastWords(t *testing.T) {
 	}
 }
 
+func TestLingerWaitsLongerOnlyForASlowPage(t *testing.T) {
+	t.Parallel()
+	for nextRequest, want := range map[time.Duration]time.Duration{every: slowPoll / 2, 2 * every: slowPoll} {
+		synctest.Test(t, func(t *testing.T) {
+			p, ended := newPage(streamingRelay(time.Now())), time.Now()
+			p.samples.after(ended.Add(-time.Millisecond), 0)
+			time.AfterFunc(nextRequest, func() { p.samples.after(time.Now(), 0) })
+			if p.Linger(); time.Since(ended) != want {
+				t.Errorf("with a request after %s, the relay stays for %s, want %s", nextRequest, time.Since(ended), want)
+			}
+		})
+	}
+}
+
 // The page keeps foreign text from becoming markup, shows no secret and needs nothing from elsewhere.
 func TestDocument(t *testing.T) {
 	t.Parallel()

@@ -59,14 +59,25 @@ func isConnecting(v *health.Status) bool {
 	return !v.Ready && v.State != health.PhaseWaitingForSlot && v.LastError == "" && v.Kafka.LastError == ""
 }
 
+// slowPoll is the longest interval between two requests of an open page, as on a busy computer or in a background tab.
+const slowPoll = 3 * every
+
 // Linger returns when a browser that watches has had the time to ask once more, for the last words of a relay that has ended.
 func (p *Page) Linger() {
-	p.samples.mu.Lock()
-	watched := time.Since(p.samples.asked) < 2*every
-	p.samples.mu.Unlock()
-	if watched {
-		<-time.After(every + every/2)
+	ended := time.Now()
+	if ended.Sub(p.samples.lastAsked()) >= slowPoll {
+		return
 	}
+	<-time.After(slowPoll / 2)
+	if p.samples.lastAsked().Before(ended) {
+		<-time.After(slowPoll / 2)
+	}
+}
+
+func (s *samples) lastAsked() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.asked
 }
 
 func (s *samples) take(now time.Time, v health.Status, maxDelay time.Duration) {
