@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"net"
@@ -72,6 +73,13 @@ func (f *feedback) send(received, confirmed pglogrepl.LSN) error {
 	f.received, f.confirmed = received, confirmed
 	f.write(false)
 	return f.err
+}
+
+// halt prevents all further updates, which then fail with cause.
+func (f *feedback) halt(cause error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err = cmp.Or(f.err, cause)
 }
 
 // failure returns the error of an earlier write, or nil.

@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,7 +23,10 @@ type sideConn struct {
 	began  time.Time   // when that query began
 	late   bool        // awaitOnce has waited for it in vain
 
-	// These belong to the goroutine of the running query.
+	guarding sync.WaitGroup // the standbyGuard's goroutine, which ends with ctx
+
+	// These belong to the goroutine that holds inUse: that of the running query, or the standbyGuard.
+	inUse      sync.Mutex
 	conn       pgsession.Persistent
 	started    string    // identifies the stream's server; see serverState
 	sameServer *pgx.Conn // the last connection that was found to reach that server
@@ -44,12 +48,19 @@ func startQuery[T any](c *sideConn, query func(context.Context, *pgx.Conn) (T, e
 	c.result, c.began, c.late = result, time.Now(), false
 	go func() {
 		var value T
-		err := c.conn.Do(c.ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		err := c.do(func(ctx context.Context, conn *pgx.Conn) (err error) {
 			value, err = query(ctx, conn)
 			return err
 		})
 		result <- func() { finish(value, err) }
 	}()
+}
+
+// do waits for the connection, and runs a query on it. Any goroutine may call it.
+func (c *sideConn) do(query func(context.Context, *pgx.Conn) error) error {
+	c.inUse.Lock()
+	defer c.inUse.Unlock()
+	return c.conn.Do(c.ctx, query)
 }
 
 // idle reports whether a query may be started.
@@ -90,6 +101,7 @@ func (c *sideConn) awaitOnce(ctx context.Context, deadline time.Time) (free bool
 // close cancels the running query. It may be called more than once.
 func (c *sideConn) close() {
 	c.cancel()
+	c.guarding.Wait()
 	if c.result != nil {
 		<-c.result
 		c.result = nil

@@ -65,19 +65,8 @@ type connection struct {
 	started   string // when the first connection's server started, which tells it apart from its standbys
 }
 
-// localCommitSQL keeps a commit from waiting for a synchronous standby that may be this relay, whose
-// confirmation waits for the commit.
-const localCommitSQL = `SELECT pg_catalog.set_config('synchronous_commit', 'local', true)
-	FROM lower(current_setting('synchronous_standby_names')) names
-	WHERE strpos(names, '*') > 0 OR strpos(names, lower(current_setting('application_name'))) > 0`
-
 func (c *connection) transact(ctx context.Context, lockTimeout time.Duration, do func(context.Context) error) error {
-	return pinnedsql.AwaitingCommit(ctx, c.conn, lockTimeout, func(ctx context.Context) error {
-		if _, err := c.conn.Exec(ctx, localCommitSQL); err != nil {
-			return err
-		}
-		return do(ctx)
-	})
+	return pinnedsql.AwaitingCommit(ctx, c.conn, lockTimeout, do)
 }
 
 func (c *connection) broken() bool { return c.conn.IsClosed() }

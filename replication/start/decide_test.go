@@ -372,15 +372,26 @@ func TestWaysOut(t *testing.T) {
 	}
 }
 
-func TestSynchronousTrap(t *testing.T) {
+func TestStartWaitsWhileTheRelayWouldBeASynchronousStandby(t *testing.T) {
 	t.Parallel()
-	for names, want := range map[string]bool{
-		"": false, "*": true, "standby1, standby2": false, `standby1, "outbox-relay@db"`: true, `FIRST 1 (standby1, "Outbox-Relay@db")`: true,
-		"ANY 2 (a, b, *)": true, "2 (a, b)": false, `ANY 1 ( "outbox-relay@other" ) `: false,
+	for name, test := range map[string]struct {
+		standbys string
+		change   change
+		want     Step
+	}{
+		"named standbys":             {"ANY 1 (a, b)", all(), Stream},
+		"every standby":              {"ANY 2 (a, b, *)", all(), Wait},
+		"the relay's name":           {`a, "Outbox-Relay@db"`, all(), Wait},
+		"another relay's name":       {`"outbox-relay@other"`, all(), Stream},
+		"before the slot is created": {"*", all(noSlot, func(w *world) { w.CreateSlot = true }), Wait},
+		"decoding on a standby":      {"*", func(w *world) { w.Standby = true }, Stream},
+		"only a snapshot":            {"*", mode(InitialOnly), Done},
 	} {
-		f := Facts{Settings: map[string]string{"synchronous_standby_names": names}}
-		if got := f.SynchronousTrap("outbox-relay@db"); got != want {
-			t.Errorf("%q: got %t", names, got)
+		w := running()
+		w.ApplicationName, w.Settings["synchronous_standby_names"] = "outbox-relay@db", test.standbys
+		test.change(w)
+		if d := Decide(&w.Config, &w.Facts, &w.Memory); d.Step != test.want || (d.Err != nil) != (test.want == Wait) {
+			t.Errorf("%s: got %q and %v, want %q", name, d.Step, d.Err, test.want)
 		}
 	}
 }

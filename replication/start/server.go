@@ -6,6 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/visibility"
 )
 
 const (
@@ -38,6 +39,16 @@ func (j *judge) server() {
 	}
 	j.note("replication", true, j.moreSenders())
 	j.note("wal_level", true, j.checkWALLevel())
+	j.note("synchronous_standby_names", true, j.checkSynchronousStandbys())
+}
+
+// checkSynchronousStandbys returns an error if PostgreSQL could count the stream as a synchronous standby.
+// A standby server ignores the setting, and InitialOnly never streams.
+func (j *judge) checkSynchronousStandbys() error {
+	if j.Standby || j.cfg.Snapshot == InitialOnly {
+		return nil
+	}
+	return visibility.Standbys(j.Settings["synchronous_standby_names"]).Refusal(j.cfg.ApplicationName)
 }
 
 // EffectiveWALLevel returns the level at which WAL is being written. Since PostgreSQL 19,

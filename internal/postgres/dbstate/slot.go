@@ -31,7 +31,6 @@ type Slot struct {
 	Synced             bool   `json:"synced"`              // 17 and later: a standby's copy
 
 	Holder  string `json:"-"` // application_name of ActivePID
-	Sync    string `json:"-"` // its sync_state, "" if it is no walsender
 	XminAge int64  `json:"-"` // age of catalog_xmin in transactions
 
 	// SenderIdle reports that the slot's walsender has sent everything, and waits for more WAL. It is false if the
@@ -134,13 +133,13 @@ func ReadSlots(ctx context.Context, conn *pgx.Conn, names ...string) (map[string
 	var name string
 	var row []byte
 	var s Slot
-	err := On(conn)(ctx, []any{&name, &row, &s.Holder, &s.Sync, &s.XminAge, &s.SenderIdle}, func() error {
+	err := On(conn)(ctx, []any{&name, &row, &s.Holder, &s.XminAge, &s.SenderIdle}, func() error {
 		slots[name] = new(s)
 		return json.Unmarshal(row, slots[name])
-	}, `SELECT s.slot_name::text, to_jsonb(s)::text, coalesce(a.application_name, ''), coalesce(r.sync_state, ''),
+	}, `SELECT s.slot_name::text, to_jsonb(s)::text, coalesce(a.application_name, ''),
 			coalesce(age(s.catalog_xmin), 0)::int8, coalesce(lower(a.wait_event) = 'walsenderwaitforwal', false)
 		FROM pg_catalog.pg_replication_slots s LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = s.active_pid
-			LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid WHERE s.slot_name = ANY ($1::text[])`, names)
+		WHERE s.slot_name = ANY ($1::text[])`, names)
 	if err != nil {
 		return nil, fmt.Errorf("look up replication slot %q: %w", names[0], err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // A transaction holds the lock on its id until it is visible. Unlike a table, pg_locks shows the
 // present, whatever the snapshot is.
-const unfinishedSQL = `SELECT pg_catalog.pg_current_snapshot()::text, ` + StandbysSQL + `, pg_catalog.current_setting('application_name'),
+const unfinishedSQL = `SELECT pg_catalog.pg_current_snapshot()::text, ` + StandbysSQL + `,
 	ARRAY(SELECT transactionid::text::int8 FROM pg_catalog.pg_locks WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' AND granted)`
 
 const (
@@ -24,8 +24,6 @@ const (
 // AwaitExported waits until everything that the connection's transaction sees is visible to others.
 // The snapshot that a new slot exports is built from the WAL, so it can include commits that still
 // wait for a standby. stalled is called repeatedly once the wait exceeds StallLimit.
-//
-// It does not wait if the relay counts as a standby, because the stream starts only afterwards.
 func AwaitExported(ctx context.Context, conn *pgx.Conn, stalled func(reason error)) error {
 	for began := time.Now(); ; {
 		standbys, waiting, err := queryExported(ctx, conn)
@@ -47,16 +45,15 @@ func AwaitExported(ctx context.Context, conn *pgx.Conn, stalled func(reason erro
 func queryExported(ctx context.Context, conn *pgx.Conn) (_ Standbys, waiting bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, exportedTimeout)
 	defer cancel()
-	var text, names, application string
+	var text, names string
 	var unfinished []int64
-	if err := conn.QueryRow(ctx, unfinishedSQL).Scan(&text, &names, &application, &unfinished); err != nil {
+	if err := conn.QueryRow(ctx, unfinishedSQL).Scan(&text, &names, &unfinished); err != nil {
 		return "", false, err
 	}
 	var exported Snapshot
 	if err := exported.Parse([]byte(text)); err != nil {
 		return "", false, err
 	}
-	standbys := Standbys(names)
 	waiting = slices.ContainsFunc(unfinished, func(xid int64) bool { return exported.Ended(uint32(xid)) })
-	return standbys, waiting && !standbys.Include(application), nil
+	return Standbys(names), waiting, nil
 }

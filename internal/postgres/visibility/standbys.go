@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
@@ -36,6 +37,18 @@ func (s Standbys) Include(application string) (included bool) {
 		included = included || name == "*" || strings.EqualFold(name, application)
 	}
 	return included
+}
+
+// Refusal returns why a relay with this application_name must not stream, or nil. As a synchronous standby, its
+// confirmations would release commits that no replica has, and commits would wait for Kafka. The error is
+// transient, because Patroni's strict mode sets '*' only while it has no standby.
+func (s Standbys) Refusal(application string) error {
+	if !s.Include(application) {
+		return nil
+	}
+	return errclass.Transient.Problem("synchronous_standby", "synchronous_standby_names = '%s' matches the relay, so PostgreSQL could confirm "+
+		"commits that no replica has. The relay streams once that setting lists only your real standbys, by name; "+
+		"see docs/postgresql.md#synchronous-standbys", s)
 }
 
 // Stall is a commit that has not become visible in time.

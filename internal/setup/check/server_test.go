@@ -31,7 +31,7 @@ func TestBrokenServers(t *testing.T) {
 		{check: "postgresql.slot", level: check.Error, code: 2, message: "1 of 1 replication slots are in use", mends: true,
 			sql: "SELECT pg_create_physical_replication_slot('other')", settings: map[string]string{"max_replication_slots": "1"}},
 		{check: "postgresql.replication", level: check.Error, code: 1, message: "max_wal_senders", mends: true, settings: map[string]string{"max_wal_senders": "0"}},
-		{check: "postgresql.synchronous_standby_names", level: check.Warning, message: "commits would wait for Kafka",
+		{check: "postgresql.synchronous_standby_names", level: check.Error, code: 1, message: "matches the relay",
 			sql: "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (a, \"Outbox-Relay@test\")'; SELECT pg_reload_conf()"},
 		{check: "postgresql.max_slot_wal_keep_size", level: check.Warning, message: "until the disk is full", mends: true, settings: map[string]string{"max_slot_wal_keep_size": "-1"}},
 	}

@@ -1,0 +1,98 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
+)
+
+const (
+	// standbyName is the default application_name of a standby server.
+	standbyName    = "walreceiver"
+	standbyRefusal = "matches the relay"
+	exitRetry      = 1
+
+	relayWalsenderSQL = `SELECT pid FROM pg_stat_replication WHERE application_name LIKE 'outbox-relay%' AND state <> 'startup'`
+)
+
+// startBeforeStandby returns a rig under write load whose relay has connected before the standby server.
+// Among the walsenders that '*' matches, PostgreSQL then chooses the relay's.
+func startBeforeStandby(t *testing.T) *rig {
+	t.Helper()
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	standby := r.newStandby()
+	r.must(standby.Exec(r.Context(), `ALTER SYSTEM SET wal_receiver_status_interval = '1s'`))
+	r.must(standby.Stop(r.Context(), pgserver.Fast))
+	r.begin()
+	r.must(standby.Start(r.Context()))
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_replication WHERE application_name = $1 AND state = 'streaming')`, standbyName)
+	return r
+}
+
+func (r *rig) setStandbys(names string) {
+	r.t.Helper()
+	r.Exec(`ALTER SYSTEM SET synchronous_standby_names = '` + names + `'`)
+	r.Exec(`SELECT pg_reload_conf()`)
+	r.Await(`SELECT current_setting('synchronous_standby_names') = $1`, names)
+}
+
+// When '*' replaces a standby that has failed, the checkpoint's commit is already waiting, and the slot's confirmation waits for it.
+func TestRelayIsNeverTheSynchronousStandby(t *testing.T) {
+	t.Parallel()
+	r := startBeforeStandby(t)
+	r.setStandbys("failed")
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name LIKE 'outbox-relay%')`)
+
+	r.setStandbys("*")
+	r.Await(`SELECT NOT EXISTS (` + relayWalsenderSQL + `)`)
+	r.AwaitWrites()
+	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
+	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal, "by name")
+
+	r.setStandbys(standbyName)
+	r.relay.AwaitReady(t)
+	r.awaitCheckpoint()
+	r.RequireDelivered()
+}
+
+func TestNamedSynchronousStandbyLeavesTheStreamAlone(t *testing.T) {
+	t.Parallel()
+	r := startBeforeStandby(t)
+	r.Await(`SELECT EXISTS (` + relayWalsenderSQL + `)`)
+	walsender := deployment.Query[int32](r.Deployment, relayWalsenderSQL)
+
+	r.setStandbys("FIRST 1 (other, " + standbyName + ")")
+	for range 3 { // a checkpoint takes about as long as the relay needs to read the setting
+		r.AwaitWrites()
+		r.awaitCheckpoint()
+	}
+	r.Relay("-check").MustEnd(t, 0, "no commit waits for this relay")
+	r.relay.AwaitReady(t)
+	if now := deployment.Query[int32](r.Deployment, relayWalsenderSQL); now != walsender {
+		t.Errorf("the relay has replaced walsender %d with %d", walsender, now)
+	}
+	r.must(r.Judge().ExactlyOnce())
+}
+
+// Polling needs no walsender, so it delivers until the relay may stream again.
+func TestRecoveryKeepsPollingWhileTheRelayWouldBeTheSynchronousStandby(t *testing.T) {
+	t.Parallel()
+	r := startBeforeStandby(t)
+	r.setStandbys("*")
+	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
+	r.awaitIdleSlot()
+	r.DropSlot()
+	started := r.awaitLog(0, startedMessage)
+	r.awaitLog(started.N, standbyRefusal)
+	r.AwaitWrites()
+	r.AwaitDelivery()
+	if deployment.Query[bool](r.Deployment, `SELECT EXISTS (SELECT FROM pg_replication_slots)`) {
+		t.Error("the relay has created a slot that it may not read")
+	}
+
+	r.setStandbys(standbyName)
+	r.awaitLog(started.N, "slot recovery complete")
+	r.awaitCheckpoint()
+	r.RequireDelivered()
+}
