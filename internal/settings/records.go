@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/debezium"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/router"
 	"github.com/outbox-relay/outbox-relay/schema"
 	"github.com/outbox-relay/outbox-relay/schema/outbox"
@@ -32,7 +33,21 @@ func (s *Settings) declareRouter(g *options.Group) {
 	g.String(&o.RouteTopicReplacement, "route.topic.replacement", o.RouteTopicReplacement, "`topic` of an event, by default named after its aggregatetype; it applies where route.topic.regex matches, and refers to its groups as $1 or ${name}")
 	g.Bool(&o.RouteTombstoneOnEmptyPayload, "route.tombstone.on.empty.payload", false, "send a tombstone when the payload is NULL or blank")
 	g.String(&o.TraceField, "tracing.span.context.field", "", "`column` with the trace context (tracingspancontext in Quarkus), sent as the traceparent header")
-	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "how to handle an UPDATE of the outbox table, which is not relayed: warn and error log it, fatal stops the relay")
+	choice(g, router.Choices, &o.OpInvalidBehavior, "table.op.invalid.behavior", "how to handle an UPDATE of the outbox table, which is not relayed: warn and error log it, fatal stops the relay. Only a publication with updates shows them, so fatal requires one")
+	g.Rule(s.requireUpdates, "table.op.invalid.behavior", "mode")
+}
+
+// requireUpdates makes sure that table.op.invalid.behavior=fatal can take effect.
+func (s *Settings) requireUpdates() error {
+	if !strings.EqualFold(strings.TrimSpace(s.Router.OpInvalidBehavior), "fatal") {
+		return nil
+	}
+	if s.Relay.Mode == progress.Polls {
+		return errors.New("table.op.invalid.behavior: fatal cannot stop the relay at an UPDATE, because polling does not see one; set it to warn, or use " +
+			repair.Setting("mode", "replication"))
+	}
+	s.Relay.Replication.PublishUpdates, s.Relay.Replication.NeedsUpdates = true, true
+	return nil
 }
 
 // declareExpansion adds the options of payloads that are more than text.

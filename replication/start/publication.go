@@ -27,6 +27,7 @@ type Publication struct {
 	Comment string
 	Age     int64 // in transactions, since it was made or altered; a table or comment does not count
 
+	updates       bool
 	needsIdentity bool // it publishes updates or deletes
 }
 
@@ -36,6 +37,7 @@ func (f *Facts) readPublication(ctx context.Context, conn *pgx.Conn, cfg *Config
 		f.scope = p
 		f.Publication = &Publication{
 			Inserts: p.Inserts, ViaRoot: p.ViaRoot, Owned: p.Owned, Comment: p.Comment, Age: p.Age, needsIdentity: p.NeedsIdentity,
+			updates: p.Updates,
 		}
 	}
 	return err
@@ -53,6 +55,7 @@ func (j *judge) publication() {
 	case !p.Inserts: // rows of before may wait in the slot
 		j.note("publication", !j.memory.HadSlot, NoInserts(name))
 	}
+	j.note("publication", true, j.missingUpdates())
 }
 
 // mayPublish tells beforehand what making the publication would fail with.
@@ -93,7 +96,7 @@ func (j *judge) mayPublish() error {
 func PublicationSQL(cfg *Config, f *Facts) string {
 	var names []string
 	viaRoot, updates := "", ""
-	if cfg.PublishUpdates {
+	if createsWithUpdates(cfg, f) {
 		updates = ", update"
 	}
 	for i := range f.Tables {
@@ -102,9 +105,6 @@ func PublicationSQL(cfg *Config, f *Facts) string {
 			continue
 		}
 		names = append(names, t.quoted())
-		if !t.Identity {
-			updates = ""
-		}
 		if t.Kind == "p" {
 			viaRoot = ", publish_via_partition_root = true"
 		}
@@ -112,9 +112,9 @@ func PublicationSQL(cfg *Config, f *Facts) string {
 	scope := " FOR TABLE " + strings.Join(names, ", ")
 	switch {
 	case cfg.Autocreate == AllTables:
-		scope, updates = " FOR ALL TABLES", ""
+		scope = " FOR ALL TABLES"
 	case cfg.Autocreate == NoTables || len(names) == 0:
-		scope, updates = "", ""
+		scope = ""
 	}
 	return fmt.Sprintf("CREATE PUBLICATION %s%s WITH (publish = 'insert%s'%s)", pgsession.Quote(cfg.Publication), scope, updates, viaRoot)
 }

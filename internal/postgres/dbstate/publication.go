@@ -30,6 +30,7 @@ type Publication struct {
 	AllTables     bool
 	AllSequences  bool
 	Inserts       bool
+	Updates       bool
 	NeedsIdentity bool // it publishes updates or deletes
 	ViaRoot       bool
 	Owned         bool // by the session's role
@@ -63,6 +64,7 @@ func ReadPublication(ctx context.Context, conn *pgx.Conn, name string) (found *P
 	var l selectList
 	l.add(&p.AllTables, "p.puballtables")
 	l.add(&p.Inserts, "p.pubinsert")
+	l.add(&p.Updates, "p.pubupdate")
 	l.add(&p.NeedsIdentity, "p.pubupdate OR p.pubdelete")
 	l.add(&p.ViaRoot, "p.pubviaroot")
 	l.flag(&p.Owned, "pg_has_role(p.pubowner, 'USAGE')")
