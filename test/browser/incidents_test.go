@@ -85,6 +85,19 @@ func TestPostgreSQLFreezesAndGoesDown(t *testing.T) {
 	tab.Await(t, `document.body.dataset.tone === "good"`)
 }
 
+// The page has no case for this problem, and must show its text and repair all the same.
+func TestProblemThatKeepsASessionFromStarting(t *testing.T) {
+	tab := browser.Open(t)
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
+	relay := d.Relay()
+	relay.AwaitSlot(t)
+	watch(t, tab, relay)
+	d.Exec(`ALTER SYSTEM SET synchronous_standby_names = '*'`)
+	d.Exec(`SELECT pg_reload_conf()`)
+	awaitState(t, tab, "Cannot start streaming.")
+	requireProbe(t, tab, relay, "/readyz", "synchronous_standby_names")
+}
+
 func TestOpenDeadLetterAfterARestart(t *testing.T) {
 	tab := browser.Open(t)
 	topic := kafkatest.UniquePrefix(t) + "dead"
