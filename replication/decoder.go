@@ -31,11 +31,13 @@ type Decoder struct {
 	last      *knownRelation // the relation of the last row: rows come in runs
 	values    []schema.Datum
 	before    []schema.Datum // of an update
-	begin     Begin
-	sent      uint64 // when the server sent the message, microseconds since 2000; 0 if that is not known
-	open      bool   // between Begin and Commit
+	begin     Begin          // with the commit time by the server's clock
+	sent      uint64         // when the server sent the message, microseconds since 2000; 0 if that is not known
+	open      bool           // between Begin and Commit
 
 	sqlBlocked bool // set by the Stream: its last visibility check failed or was not answered
+
+	skew time.Duration // set by the Stream: how far this process's clock is ahead of the server's
 }
 
 type knownRelation struct {
@@ -143,7 +145,14 @@ func (d *Decoder) beginTransaction(c *cursor, h Handler) error {
 		return fmt.Errorf("transaction %s begins inside transaction %s", b.CommitLSN, d.begin.CommitLSN)
 	}
 	d.open, d.begin = true, b
-	return byHandler(h.Begin(b))
+	return byHandler(h.Begin(d.localBegin()))
+}
+
+// localBegin returns the current transaction with its commit time by this process's clock, against which every age is measured.
+func (d *Decoder) localBegin() Begin {
+	b := d.begin
+	b.CommitTime = b.CommitTime.Add(d.skew)
+	return b
 }
 
 func (d *Decoder) commitTransaction(c *cursor, h Handler) error {

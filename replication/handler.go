@@ -50,7 +50,7 @@ type Handler interface {
 // Begin is the start of a transaction.
 type Begin struct {
 	CommitLSN  pglogrepl.LSN // start of its commit record; names the transaction
-	CommitTime time.Time
+	CommitTime time.Time     // by this process's clock
 	XID        uint32
 	Age        time.Duration // of the transaction when the server began to send it, by the server's clock; 0 if that is not known
 }
@@ -113,8 +113,8 @@ func (d *Decoder) message(c *cursor, h Handler) error {
 	}
 	// The name is in the record, so that whoever skips to behind it does not skip
 	// the next record, which begins at m.LSN.
-	d.begin = Begin{CommitLSN: m.LSN - 1, CommitTime: time.Now()}
-	if err := h.Begin(d.begin); err != nil {
+	d.begin = Begin{CommitLSN: m.LSN - 1, CommitTime: time.Now().Add(-d.skew)}
+	if err := h.Begin(d.localBegin()); err != nil {
 		return byHandler(err)
 	}
 	if err := h.Message(m); err != nil {

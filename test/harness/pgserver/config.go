@@ -27,6 +27,9 @@ type Config struct {
 	// power cut for speed (fsync=off, full_page_writes=off); a crash of the server alone loses nothing.
 	Settings map[string]string
 
+	// Env has further environment variables of the server's programs, each as NAME=value.
+	Env []string
+
 	// Files are put into the data directory before the first start, for instance server.crt and server.key for TLS, or
 	// pg_hba.conf, which must let user postgres in over TCP without TLS.
 	Files map[string][]byte

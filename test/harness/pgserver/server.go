@@ -89,7 +89,7 @@ func (s *Server) makeFolders() error {
 func (s *Server) command(log *os.File, program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(s.bin.Dir, program), args...)
 	cmd.Dir = s.dir // the current folder may be closed to the server's user
-	cmd.Env = environment()
+	cmd.Env = append(environment(), s.config.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: s.account.credential}
 	return cmd
