@@ -148,6 +148,14 @@ func writesOf(tables []*table) (writes []progress.Write) {
 // Flush stores what is acknowledged when the stream ends, so that all of it can be confirmed.
 // stopping says that the process will not stream again.
 func (s *Session) Flush(ctx context.Context, acked pglogrepl.LSN, stopping bool) error {
+	err := s.flush(ctx, acked, stopping)
+	if err != nil && ctx.Err() == nil && s.db.broken() { // the server may have ended the connection while it was idle
+		return s.flush(ctx, acked, stopping)
+	}
+	return err
+}
+
+func (s *Session) flush(ctx context.Context, acked pglogrepl.LSN, stopping bool) error {
 	// Without a last limit, the next start would take the slot for a replaced one and exit.
 	lastChance := !s.claimed && stopping && !s.tracksRows()
 	if !lastChance && (!s.claimed || !s.migrated || s.recovering) {
