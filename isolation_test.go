@@ -60,7 +60,7 @@ func TestRunLeavesNothingBehind(t *testing.T) {
 		_, _ = io.WriteString(w, `{"id": 1}`)
 	}))
 	defer server.Close()
-	s := newShop(t, pgtest.NewDB(t),
+	s := setUpShop(t, pgtest.NewDB(t),
 		"value.converter", "avro", "value.converter.schema.registry.url", server.URL,
 		"otel.exporter.otlp.endpoint", server.URL,
 		"topic.prefix", "shop", "heartbeat.interval.ms", "10", "heartbeat.action.query", "SELECT 1", "topic.creation.enable", "true")

@@ -47,6 +47,16 @@ func newShop(t *testing.T, db *pgtest.DB, options ...string) *shop {
 	}}
 }
 
+// setUpShop is newShop after Setup.
+func setUpShop(t *testing.T, db *pgtest.DB, options ...string) *shop {
+	t.Helper()
+	s := newShop(t, db, options...)
+	if err := outboxrelay.Setup(t.Context(), s.config, db.DSN); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 func (s *shop) write(t *testing.T, key string) {
 	t.Helper()
 	err := pgx.BeginFunc(t.Context(), s.db.Connect(t), func(tx pgx.Tx) error {
@@ -95,7 +105,7 @@ func requireClass(t *testing.T, err, want error) {
 
 func TestReplicasLeadAndStandBy(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, pgtest.NewDB(t))
+	s := setUpShop(t, pgtest.NewDB(t))
 	leader := embedded.Start(t, s.config).AwaitReady(t)
 	awaitProbe(t, leader, "/availablez", http.StatusOK, "ok")
 	standby := embedded.Start(t, s.config)
@@ -116,7 +126,7 @@ func TestReplicasLeadAndStandBy(t *testing.T) {
 
 func TestStandbyThatKafkaRejectsIsUnavailable(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, pgtest.NewDB(t))
+	s := setUpShop(t, pgtest.NewDB(t))
 	embedded.Start(t, s.config).AwaitReady(t)
 	secured, _ := kafkatest.NewFake(t, 1, nil, kfake.EnableSASL(), kfake.Superuser("PLAIN", "relay", "right"))
 	s.config.Brokers = []string{secured}
@@ -141,14 +151,14 @@ func TestRunErrorsHaveClasses(t *testing.T) {
 	})
 	t.Run("unsendable event", func(t *testing.T) {
 		t.Parallel()
-		s := newShop(t, pgtest.NewDB(t))
+		s := setUpShop(t, pgtest.NewDB(t))
 		relay := embedded.Start(t, s.config).AwaitReady(t)
 		s.db.Exec(t, `INSERT INTO outbox VALUES (gen_random_uuid(), 'Order', '1', 'Placed', to_jsonb(repeat('x', 2000000)))`)
 		requireClass(t, relay.Wait(t), outboxrelay.ErrIntervention)
 	})
 	t.Run("unacknowledged event", func(t *testing.T) {
 		t.Parallel()
-		s := newShop(t, pgtest.NewDB(t), "shutdown.timeout", "10ms")
+		s := setUpShop(t, pgtest.NewDB(t), "shutdown.timeout", "10ms")
 		relay := embedded.Start(t, s.config).AwaitReady(t)
 		produced, received := context.WithCancel(wait.Context(t, embedded.Timeout))
 		s.kafka.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -186,8 +196,8 @@ func readyGauges(t *testing.T, registry *prometheus.Registry) map[string]float64
 func TestTenantsShareARegisterer(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewPedanticRegistry()
-	a := newShop(t, pgtest.NewDB(t))
-	b := newShop(t, pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{})), "slot.name", a.db.Name)
+	a := setUpShop(t, pgtest.NewDB(t))
+	b := setUpShop(t, pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{})), "slot.name", a.db.Name)
 	a.config.Registerer, b.config.Registerer = registry, registry
 	requireGauges := func(want map[string]float64) {
 		t.Helper()
@@ -223,7 +233,7 @@ func TestTenantsShareARegisterer(t *testing.T) {
 
 func TestLabelledReplicasShareARegisterer(t *testing.T) {
 	t.Parallel()
-	registry, s := prometheus.NewPedanticRegistry(), newShop(t, pgtest.NewDB(t))
+	registry, s := prometheus.NewPedanticRegistry(), setUpShop(t, pgtest.NewDB(t))
 	for _, replica := range []string{"a", "b"} {
 		s.config.Registerer = prometheus.WrapRegistererWith(prometheus.Labels{"replica": replica}, registry)
 		awaitProbe(t, embedded.Start(t, s.config), "/availablez", http.StatusOK, "ok")

@@ -53,7 +53,7 @@ func TestErrorsKeepARejectedValue(t *testing.T) {
 
 func TestProcedureForALostSlotCanBeFollowedFromItsFields(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, pgtest.NewDB(t))
+	s := setUpShop(t, pgtest.NewDB(t))
 	if err := embedded.Start(t, s.config).AwaitReady(t).Stop(t); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestProcedureForALostSlotCanBeFollowedFromItsFields(t *testing.T) {
 
 func TestAdviceForAnUnsendableEventCanBePastedIntoOptions(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, pgtest.NewDB(t))
+	s := setUpShop(t, pgtest.NewDB(t))
 	logged := make(chan string, 1)
 	s.config.Logger = slog.New(slog.NewJSONHandler(onLog(func(line string) {
 		var fields struct{ Error string }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
@@ -41,6 +42,8 @@ func parseHistory(owner string) (h dbstate.History) {
 type SlotRecord struct {
 	// Writable reports that there is a row, and that this connection can update it.
 	Writable bool
+	// Obstacle is why a stream could not store its limit, with the repair. It is nil if it could.
+	Obstacle error
 	// FirstStart reports that the setup created the row before there was any slot.
 	FirstStart bool
 	// SnapshotUnfinished reports that a snapshot has begun and is not acknowledged.
@@ -88,20 +91,27 @@ const runningWithin = 30 * time.Second
 // LoadSlotRecord reads the record. To compare it with a slot, read the slot first.
 func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord, err error) {
 	access, err := ReadAccess(ctx, conn, s.Table, "")
-	if err != nil || !access.canReadState() {
+	if err != nil {
 		return SlotRecord{}, err
 	}
+	if r.Obstacle = access.checkForLimit(); !access.canReadState() {
+		return r, nil
+	}
+	var registered bool // in either mode
 	// A row without an owner may come from polling, which had created the slot by filter_until.
 	err = briefly.Run(ctx, conn, func(ctx context.Context) error {
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
 				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
-				coalesce(max(owner), '')
-			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker).
-			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &r.owner)
+				coalesce(max(owner), ''), EXISTS (SELECT FROM `+s.Table.SQL()+` WHERE name IN ($1, $3))
+			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker, SlotRowName(s.Relay)).
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &r.owner, &registered)
 	})
 	if err != nil {
 		return SlotRecord{}, fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	if !registered {
+		r.Obstacle = &repair.Setup{Err: fmt.Errorf("progress table %s has no row for %q", s.Table, s.Relay)}
 	}
 	r.Writable, r.history = r.Writable && !access.standby && access.Check(ToWrite) == nil, parseHistory(r.owner)
 	return r, nil

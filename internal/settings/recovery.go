@@ -6,6 +6,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
@@ -33,6 +34,8 @@ func (s *Settings) checkRecovery() error {
 func (s *Settings) resolveRecovery(given bool) error {
 	r := &s.Relay
 	switch {
+	case !s.hasProgressTable():
+		r.RecoverOffBy = repair.Setting("progress.table", progress.NoTable)
 	case given:
 		r.RecoverDeclined = !r.Recover
 		r.RecoverOffBy = repair.Setting("slot.recover", "false")

@@ -113,6 +113,7 @@ func Declare(version string) (*options.Set, *Settings) {
 
 	set.Rule(func() error { s.chooseTables(set); return s.Relay.Replication.Validate() }, "slot.name", "publication.name", "table.include.list", "status.update.interval.ms")
 	set.Rule(s.checkPolling, "table.include.list", "progress.table", "lease.duration")
+	set.Rule(s.checkProgressTable, "progress.table")
 	set.Rule(s.checkRecovery, "table.include.list")
 	set.Rule(func() error { return s.resolveRecovery(set.Source("slot.recover").Kind != options.Default) })
 	set.Rule(s.checkHeaders, "topic.prefix")

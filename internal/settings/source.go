@@ -25,7 +25,8 @@ func (s *Settings) declarePolling(g *options.Group) {
 	p := &s.Polling
 	options.Parsed(g, &s.Relay.Mode, "mode", string(progress.Streams), "replication reads events from the WAL, polling queries the outbox table", word[progress.Mode], options.OneOf(string(progress.Streams), string(progress.Polls)))
 	g.String(&p.Position, "table.field.position", progress.DefaultPosition, "serial or identity `column` that numbers the events; polling mode reads them in this order, and slot recovery uses it to find the undelivered rows")
-	options.Parsed(g, &p.Progress, "progress.table", progress.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it", dbstate.ParseName, options.Identifier())
+	options.Parsed(g, &p.Progress, "progress.table", progress.DefaultProgress.String(), "`table` in which the relay records, for each outbox, which rows Kafka has acknowledged; slot recovery and polling mode resume from it, and it reveals a recreated slot. "+
+		"With none, the relay needs no such table, but silently skips the events that a recreated or advanced slot lacks", progress.ParseTable, options.Identifier())
 	g.Duration(&p.Lease, "lease.duration", 10*time.Second, "how long a standby relay waits before replacing an unresponsive polling leader", options.AtLeast(time.Second))
 	g.Duration(&p.Pause, "poll.interval.ms", 50*time.Millisecond, "maximum interval between polls of an idle table", options.AtLeast(time.Millisecond))
 }
@@ -49,7 +50,7 @@ func (s *Settings) declareSlot(g *options.Group) {
 func (s *Settings) declareSnapshot(g *options.Group) {
 	r := &s.Relay.Replication
 	options.Parsed(g, &r.Snapshot, "snapshot.mode", string(start.NoData),
-		"no_data (or never) sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
+		"what to do with existing rows; unless you set it, a first start that would pass over any exits with code 2. no_data (or never) sends only new rows; initial also sends existing rows when the slot is created; initial_only exits after that snapshot; always takes a snapshot at every startup; "+
 			"when_needed is like initial and also recreates a missing or lost slot. A snapshot requires SELECT on the tables and a free replication slot",
 		parseSnapshotMode, options.OneOf("no_data", "initial", "initial_only", "always", "when_needed", "never"))
 	g.String(&r.Selection.Where, "snapshot.where", "", "SQL `condition` that filters snapshot rows, such as published_at IS NULL", options.Verbatim())
@@ -114,6 +115,18 @@ func (s *Settings) checkPolling() error {
 	return nil
 }
 
+// hasProgressTable is false for progress.table=none.
+func (s *Settings) hasProgressTable() bool { return s.Polling.Progress != (dbstate.Name{}) }
+
+// checkProgressTable rejects the options that store their state in the progress table, if there is none.
+func (s *Settings) checkProgressTable() error {
+	if !s.hasProgressTable() && (s.Relay.Mode == progress.Polls || s.Relay.Recover) {
+		return errors.New("progress.table: " + repair.Setting("mode", "polling") + " and " + repair.Option("slot.recover") +
+			" need a progress table; remove " + repair.Setting("progress.table", progress.NoTable))
+	}
+	return nil
+}
+
 func (s *Settings) checkDropSlot() error {
 	if s.Relay.DropSlotOnStop && (s.Relay.Mode == progress.Polls || s.Relay.Recover) {
 		return errors.New("slot.drop.on.stop: it cannot be combined with " + repair.Setting("mode", "polling") + " or " +
@@ -127,6 +140,9 @@ func (s *Settings) Connection() start.Config {
 	config := s.Relay.Replication
 	config.Connect = func() (*pgx.ConnConfig, error) { return s.Database.Connect() }
 	config.CreateSlot = config.CreateSlot || s.Relay.DropSlotOnStop
+	config.SlotIsTemporary = s.Relay.DropSlotOnStop
+	// Each start with slot.drop.on.stop creates a slot, and finds the rows that the previous one has sent.
+	config.SnapshotUnset = s.Set.Source("snapshot.mode").Kind == options.Default && !s.Relay.DropSlotOnStop
 	config.IgnoreUnlisted = s.Relay.Errors.Unlisted == pipeline.UnlistedWarn
 	config.Selection.Position, config.Progress = s.Polling.Position, s.Polling.Progress
 	config.MaxRowBytes = s.maxRowBytes()

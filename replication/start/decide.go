@@ -18,6 +18,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -58,7 +59,7 @@ type Problem struct {
 }
 
 // Subjects are what a problem can be about, in the order in which a start depends on them.
-var Subjects = []string{"version", "standby", "replication", "wal_level", "publication", "table", "slot", "snapshot"}
+var Subjects = []string{"version", "standby", "replication", "wal_level", "publication", "table", "progress", "slot", "snapshot", progress.AboutExistingRows}
 
 // Memory is what a process knows from its earlier sessions.
 type Memory struct {
@@ -80,7 +81,11 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	}
 	j.publication()
 	j.tables()
+	j.note("progress", true, j.requireRecord())
 	j.slot()
+	if j.Slot == nil {
+		j.note(progress.AboutExistingRows, true, progress.RequireSnapshotMode(j.filled))
+	}
 	for _, p := range j.problems {
 		switch {
 		case !p.Blocks:

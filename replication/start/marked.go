@@ -18,12 +18,8 @@ func (s *Session) readMarks(ctx context.Context, f *Facts) error {
 	err := pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}.Run(ctx, s.sql, func(ctx context.Context) error {
 		tables, err := dbstate.Describe(ctx, s.sql, relationsOf(f.outboxes()), dbstate.Details{Access: true})
 		for _, t := range tables {
-			switch {
-			case err != nil || f.restored || !t.HasMark(s.cfg.Slot):
-			case !t.Usage || !t.Select || t.RowSecurity: // it may have rows
-				f.restored = true
-			default:
-				err = s.sql.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+t.SQL()+")").Scan(&f.restored)
+			if err == nil && !f.restored && t.HasMark(s.cfg.Slot) {
+				f.restored, err = t.MayHaveRows(ctx, s.sql, dbstate.AnyRow)
 			}
 		}
 		return err

@@ -61,5 +61,9 @@ func (j *judge) firstStartAdvice(lead string) repair.Step {
 		return repair.Do(lead+"add this option once, which also sends the table's existing rows, because of "+
 			repair.Setting("snapshot.mode", string(j.cfg.Snapshot)), create).WithUnsortedSnapshot()
 	}
+	if j.cfg.SnapshotUnset && !j.cfg.Tables.None {
+		return repair.Do(lead+"add these options once, which skip the events written so far",
+			repair.With("slot.create", "true").With("snapshot.mode", string(NoData)).String())
+	}
 	return repair.Do(lead+"add this option once, which skips the events written so far", create)
 }

@@ -35,8 +35,12 @@ type Config struct {
 	IgnoreUnlisted bool
 	// Recover says that slot.recover is set, which the advice for a lost slot must turn off.
 	Recover bool
-	// Progress is progress.table, which may record the slot's continuity. The zero value is none.
+	// Progress is progress.table, which records the slot's continuity. The zero value is none.
 	Progress dbstate.Name
+	// SlotIsTemporary says that slot.drop.on.stop is set, so that the slot has no continuity to record.
+	SlotIsTemporary bool
+	// SnapshotUnset says that snapshot.mode is not set. A slot is then created only while the outboxes are empty.
+	SnapshotUnset bool
 
 	// Routable tells why rows of an outbox table, as the publication shows it, cannot be
 	// relayed; nil asks nobody. It is called from several goroutines.
@@ -213,6 +217,9 @@ func (s *Session) read(ctx context.Context) (*Facts, error) {
 		return nil, err
 	}
 	if err := s.readMarks(ctx, f); err != nil {
+		return nil, err
+	}
+	if err := s.readFilled(ctx, f); err != nil {
 		return nil, err
 	}
 	f.Refused, f.History = s.refused, s.history

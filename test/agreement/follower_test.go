@@ -95,6 +95,9 @@ var remedyInProse = regexp.MustCompile(`set (-table\.field\.position \w+)|same o
 // takeFirstRemedy does what a hurried reader sees first.
 func (f *follower) takeFirstRemedy(message string) {
 	f.t.Helper()
+	if f.chooseSnapshotMode(message) {
+		return
+	}
 	step, hasCommand := printed.Read(f.t, message).Choose("")
 	prose := message
 	if hasCommand {
@@ -142,6 +145,7 @@ func (f *follower) runRelay() *proctest.Relay {
 // stopRelay makes everything that was written so far history.
 func (f *follower) stopRelay(running *proctest.Relay) {
 	running.Stop(f.t)
+	f.args = slices.DeleteFunc(f.args, func(arg string) bool { return arg == leaveExistingRows }) // only a first start needs it
 	f.awaitIdleSlot()
 	f.arrived(nil)
 	f.past = f.written

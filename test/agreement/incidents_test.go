@@ -129,10 +129,10 @@ func pairsOfIncidents() []incident {
 		{state: bothGone, remedy: bySetup, logs: "no progress row"},
 		{state: tenant.with("dropped slot", dropSlot), remedy: bySetup, logs: "no progress row"},
 		{state: tenant.with("dropped publication", dropPublication), remedy: bySetup, logs: losesDeleted},
-		{state: tenant.with("revoked grants", revokeGrants), remedy: bySetup, logs: notPublished},
+		{state: tenant.with("revoked grants", revokeGrants), remedy: bySetup, logs: notGranted},
 		{state: tenant.with("no inserts", publishUpdates), remedy: byHand, logs: "does not publish inserts"},
 		{state: invalidated.with("unpublished table", unpublish), remedy: bySetup, logs: notPublished},
 		{state: invalidated.with("revoked grants", revokeGrants), remedy: bySetup, logs: notGranted},
-		{state: recreatedPublication().with("revoked grants", revokeGrants), remedy: bySetup, logs: "cannot start yet"},
+		{state: recreatedPublication().with("revoked grants", revokeGrants), remedy: bySetup, logs: notGranted},
 	}
 }

@@ -346,6 +346,9 @@ var thenWithoutRecovery = regexp.MustCompile(`^start once with (-slot\.recover=f
 func (w *world) repair(findings []finding) (promised bool) {
 	var done []string
 	for _, f := range findings {
+		if w.chooseSnapshotMode(f.Message) {
+			done = append(done, leaveExistingRows)
+		}
 		if f.Repair == "" && strings.Contains(f.Message, "with outbox-relay -setup") { // the pruner does not know the relay's options
 			f.Repair = w.setupCommand()
 		}
@@ -398,6 +401,9 @@ func (w *world) runPrintedSetup(command string) (promised bool) {
 	fmt.Fprintf(&w.printed, "%s (exit code %d):\n%s", command, code, out)
 	words := w.words(strings.TrimPrefix(command, printed.AsAdministrator))
 	w.args = words[1:slices.Index(words, "-setup")]
+	if w.chooseSnapshotMode(out) {
+		return w.runPrintedSetup(w.setupCommand())
+	}
 	if isComplete(out, code) {
 		w.verifySetup()
 	} else {

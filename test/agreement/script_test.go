@@ -76,12 +76,14 @@ func (b behavior) repeated() behavior {
 	return b
 }
 
-// script is an operator who, unlike the one of the other tests, follows no advice. Where one of its methods
+// script is an operator who, unlike the one of the other tests, follows only the changelog. Where one of its methods
 // takes a behavior, that is nil for a release, and tells the current programs what to wait for.
 type script struct {
 	*world
 	deployment deployment
 	consumed   map[int]string // records, by event
+
+	recordRepairs int
 }
 
 func (d deployment) newScript(t *testing.T, server *pgserver.Server) *script {
@@ -120,6 +122,9 @@ func (s *script) install(want *behavior) behavior {
 // operate runs the relay and the pruner, and repeats -setup. The administrator comes last, because its
 // -setup could repair what the others would fail on.
 func (s *script) operate(want *behavior) behavior {
+	if want != nil {
+		s.followChangelog()
+	}
 	b := behavior{setups: map[step]exit{}}
 	before := s.written
 	log := s.watchLogins()
@@ -161,6 +166,9 @@ func (s *script) setupAs(role string) exit {
 	}
 	out, code := s.run("", command...)
 	fmt.Fprintf(&s.printed, "-setup as %q (exit code %d):\n%s", role, code, out)
+	if s.chooseSnapshotMode(out) || s.repairRecord(out) {
+		return s.setupAs(role)
+	}
 	return exit{code: code, output: out}
 }
 

@@ -306,6 +306,10 @@ func (w *world) setup(admin string) (string, int) {
 	w.t.Helper()
 	out, code := w.relayCommand("-setup", "-setup.url", w.url(cmp.Or(admin, "postgres")))
 	fmt.Fprintf(&w.printed, "-setup (exit code %d):\n%s", code, out)
+	if w.chooseSnapshotMode(out) {
+		again, code := w.setup(admin)
+		return out + again, code
+	}
 	return out, code
 }
 

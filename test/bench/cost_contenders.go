@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 )
 
 // inEachMode returns a binary with plain replication, with -slot.recover and polling, otherwise with its defaults. The
@@ -98,7 +101,13 @@ func (l *lab) startEmbedded(ctx context.Context, j job) (*procs.Proc, error) {
 	if err != nil {
 		return nil, err
 	}
+	const relays = 10
+	for i := 1; i < relays; i++ { // the first one has its row
+		if err := j.db.exec(ctx, slotrow.SQL(fmt.Sprintf("%s_%d", j.slot, i))); err != nil {
+			return nil, err
+		}
+	}
 	return procs.Start(procs.Config{Path: path, Args: []string{
-		"-relays", "10", "-database.url", j.dsn, "-bootstrap.servers", j.bootstrap, "-slot.name", j.slot, "-publication.name", publication, "-topic.prefix", j.prefix,
+		"-relays", strconv.Itoa(relays), "-database.url", j.dsn, "-bootstrap.servers", j.bootstrap, "-slot.name", j.slot, "-publication.name", publication, "-topic.prefix", j.prefix,
 	}})
 }

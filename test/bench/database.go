@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -116,6 +117,10 @@ func (db *database) createSlot(ctx context.Context, slot string, needs setup) er
 		err := db.exec(ctx, `INSERT INTO outbox_relay SELECT (jsonb_populate_record(r, jsonb_build_object('name', $2::text))).*
 			FROM outbox_relay r WHERE name = $1`, origin, slot)
 		if err != nil {
+			return err
+		}
+	default:
+		if err := db.exec(ctx, slotrow.SQL(slot)); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/load"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 )
 
 // tenantTables matches all of tableNames.
@@ -44,6 +45,8 @@ func (l *lab) newTenantDatabase(ctx context.Context, tables int, needs setup) (d
 		err = procs.SetUpPolling(ctx, l.relay, dsn, db.name, "-table.include.list", tenantTables, "-database.url", dsn)
 	case forRecovery:
 		err = procs.SetUpPolling(ctx, l.relay, dsn, db.name, "-table.include.list", tenantTables, "-database.url", dsn, "-mode", "replication", "-slot.recover")
+	default:
+		err = db.exec(ctx, slotrow.SQL(db.name))
 	}
 	if err == nil && needs != forPolling {
 		err = db.exec(ctx, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", db.name)

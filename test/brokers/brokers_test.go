@@ -32,7 +32,7 @@ func TestReleases(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			cluster := kafkatest.New(t, kafkaserver.Config{Version: version})
-			d := deployment.New(t, deployment.Config{Kafka: cluster, Options: []string{"compression.type=zstd"}})
+			d := deployment.New(t, deployment.Config{Kafka: cluster, Options: []string{"compression.type=zstd"}}).RecordSlot()
 			d.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
 			d.CreateSlot()
 

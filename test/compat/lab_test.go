@@ -21,6 +21,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -113,6 +114,7 @@ func (l *lab) startRelays(ctx context.Context, t *testing.T, trials []*trial) {
 		if err := tr.connector(l.postgres.Port(), tr.db.Name, tr.slot("theirs")).Write(file); err != nil {
 			t.Fatal(err)
 		}
+		tr.db.Exec(t, slotrow.SQL(tr.slot("ours")))
 		tr.relay = startRelay(t, []string{
 			"-config", file, "-slot.name", tr.slot("ours"), "-publication.name", tr.slot("ours"),
 			"-debezium.compatibility", "3.8", "-bootstrap.servers", l.ours, "-web.listen-address", "127.0.0.1:0",

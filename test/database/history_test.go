@@ -7,6 +7,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -70,7 +71,7 @@ func TestOtherServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	dsn := other.DSN(r.db.Name)
-	execAt(t, dsn, outboxTable, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, `SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
+	execAt(t, dsn, outboxTable, slotrow.SQL(r.db.Name), `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, `SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
 	insertAt(t, dsn, "o1")
 	r.dsn = hosts(server, other, r.db.Name)
 	p := r.stream(t)

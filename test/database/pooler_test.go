@@ -33,7 +33,7 @@ func TestSnapshotStreamAndTakeoverThroughProxy(t *testing.T) {
 			r.db.Exec(t, `ALTER DATABASE `+r.db.Name+` SET statement_timeout = '1h'`)
 			r.dsn = startProxy(t, r.db.Server)(r.db.Name)
 			r.insert(t, "r1")
-			r.launch(t, "-check").MustEnd(t, 0)
+			r.launch(t, "-snapshot.mode", "initial", "-check").MustEnd(t, 0)
 
 			leader := r.stream(t, "-snapshot.mode", "initial")
 			standby := r.launch(t, "-snapshot.mode", "initial")

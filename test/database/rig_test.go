@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -37,6 +38,7 @@ func newRigOn(t testing.TB, server *pgserver.Server, ddl ...string) *rig {
 	t.Helper()
 	r := &rig{db: pgtest.CreateDB(t, server)}
 	r.dsn = r.db.DSN
+	r.db.Exec(t, slotrow.SQL(r.db.Name))
 	for _, sql := range ddl {
 		r.db.Exec(t, sql)
 	}

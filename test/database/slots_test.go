@@ -70,11 +70,11 @@ func firstAppearances(all []string) []string {
 	return out
 }
 
-// TestSlotMovedByAnother advances the slot behind a relay's back. What it skipped nobody can know; it must say so.
+// TestSlotMovedByAnother advances the slot behind a relay's back. Without a progress table, it can only warn.
 func TestSlotMovedByAnother(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, outboxTable)
-	p := r.stream(t)
+	p := r.stream(t, "-progress.table", "none")
 	r.insert(t, "r1")
 	r.records(t, "r1")
 	r.awaitConfirmed(t)

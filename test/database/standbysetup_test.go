@@ -11,7 +11,7 @@ import (
 func TestSlotRecoveryIsNeitherAdvisedNorSetUpOnStandby(t *testing.T) {
 	t.Parallel()
 	server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 16)})
-	r := newRigOn(t, server, outboxTable, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, `CREATE ROLE relay LOGIN REPLICATION`)
+	r := newRigOn(t, server, `DROP TABLE outbox_relay`, outboxTable, `CREATE PUBLICATION outbox_relay FOR TABLE outbox`, `CREATE ROLE relay LOGIN REPLICATION`)
 	standby := standbyOf(t, server, map[string]string{"hot_standby_feedback": "on"})
 	for _, login := range []struct{ role, target string }{{"absent", "standby"}, {"relay", "prefer-standby"}, {"relay", "standby"}} {
 		r.dsn = strings.Replace(standby.DSN(r.db.Name), "postgres@", login.role+"@", 1) + "&target_session_attrs=" + login.target

@@ -9,7 +9,7 @@ import (
 // The first row of such a table waits for the next catalog query, in the middle of its transaction. That is no reason to fail a shutdown.
 func TestShutdownWaitsForTheVerdictOnAnIgnoredTable(t *testing.T) {
 	t.Parallel()
-	d := deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"table.unnamed.handling.mode=warn"}})
+	d := deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"table.unnamed.handling.mode=warn"}}).RecordSlot()
 	d.Exec(`CREATE TABLE archive (LIKE outbox); ALTER PUBLICATION outbox_relay ADD TABLE archive`)
 	d.CreateSlot()
 	relay := d.Relay().Streaming(t)

@@ -21,6 +21,7 @@ func TestDatabaseEncoding(t *testing.T) {
 		r := newRigOn(t, server)
 		r.dsn = server.DSN("db_latin1")
 		execAt(t, r.dsn, outboxTable)
+		r.launch(t, "-setup").MustEnd(t, 0)
 		p := r.stream(t)
 		execAt(t, r.dsn+"&client_encoding=UTF8", `INSERT INTO outbox VALUES ('r1', 'all', 'Zoë', NULL, 'é')`)
 		if got := r.records(t, "r1")[0]; string(got.Key) != "Zoë" || string(got.Value) != "é" {
@@ -32,6 +33,7 @@ func TestDatabaseEncoding(t *testing.T) {
 		r := newRigOn(t, server)
 		r.dsn = server.DSN("db_sql_ascii")
 		execAt(t, r.dsn, outboxTable)
+		r.launch(t, "-setup").MustEnd(t, 0)
 		p := r.stream(t)
 		execAt(t, r.dsn, `INSERT INTO outbox VALUES ('r1', 'all', 'k', NULL, 'plain')`,
 			`INSERT INTO outbox SELECT 'r2', 'all', 'k', NULL, convert_from('\xfffe', 'SQL_ASCII')`)

@@ -26,7 +26,7 @@ func TestDecodesAtWALLevelReplica(t *testing.T) {
 	r.insert(t, "r1")
 	r.launch(t, "-check").MustEnd(t, 0, "replica; effective_wal_level is logical")
 	awaitCaughtUp(t, server, standby)
-	onStandby.launch(t, "-slot.create", "-check").MustEnd(t, 0, "effective_wal_level is logical")
+	onStandby.launch(t, "-slot.create", "-snapshot.mode", "no_data", "-check").MustEnd(t, 0, "effective_wal_level is logical")
 	p := r.stream(t)
 	r.records(t, "r1")
 	p.Stop(t)

@@ -18,7 +18,7 @@ func TestCopiedDatabaseKeepsItsFirstEvents(t *testing.T) {
 	r.writeEvent()
 
 	options := strings.Fields("-slot.name acme -publication.name acme")
-	output := r.SetUp(options...)
+	output := r.run(exitConfig, append(options, "-setup", "-setup.url", r.AdminURL())...) // as a new relay, it would pass over the event
 	requireInOrder(t, output, "or copied its database", "run:")
 	r.Exec(printed.SQL(t, output))
 	r.stream(options...)

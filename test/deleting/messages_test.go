@@ -47,7 +47,7 @@ func TestPrefixDoesNotDropRowsOfRelayedTable(t *testing.T) {
 			return d
 		},
 		"publication created by the relay": func(t *testing.T) *deployment.Deployment {
-			d := deployment.New(t, config)
+			d := deployment.New(t, config).RecordSlot()
 			d.Exec(`DROP PUBLICATION outbox_relay; ALTER ROLE outbox_relay SUPERUSER`)
 			return d
 		},
@@ -80,7 +80,7 @@ func TestRelayOfMessagesPassesOverOtherTables(t *testing.T) {
 	for _, mode := range []string{"pause", "auto", "fail"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"table.unnamed.handling.mode=" + mode}}), t: t}
+			r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"table.unnamed.handling.mode=" + mode}}).RecordSlot(), t: t}
 			r.onlyMessages()
 			requireInOrder(t, r.run(0, "-slot.create", "-check"), "public.outbox", "its rows are not relayed")
 			r.stream("-slot.create")
@@ -95,7 +95,7 @@ func TestRelayOfMessagesPassesOverOtherTables(t *testing.T) {
 // Without the setup, nothing records that the relay has relayed the default table, so only a warning can precede the loss.
 func TestCheckNamesDefaultTableInPublicationOfAllTables(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"progress.table=none"}}), t: t}
 	r.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
 	r.CreateSlot()
 	r.onlyMessages()
@@ -107,7 +107,7 @@ func TestCheckNamesDefaultTableInPublicationOfAllTables(t *testing.T) {
 
 func TestRemedyOfRelayWithoutTableIsAboutMessages(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}).RecordSlot(), t: t}
 	r.Exec(unpublishSQL)
 	r.onlyMessages()
 	for _, fault := range []func(){func() {}, r.DropSlot, r.InvalidateSlot} { // the first is the first start
@@ -128,6 +128,7 @@ func TestRelayOfMessagesPassesOverOtherRelaysTableDuringLock(t *testing.T) {
 	r.Exec(`CREATE PUBLICATION messages FOR ALL TABLES WITH (publish = 'insert')`)
 	r.onlyMessages()
 	options := []string{"-slot.name", "messages", "-publication.name", "messages", "-table.unnamed.handling.mode", "fail"}
+	r.SetUp(append(options, "-slot.create")...)
 	r.stream(append(options, "-slot.create")...)
 	r.stop()
 	if _, err := r.Connect().Exec(r.Context(), `BEGIN; LOCK outbox_relay`); err != nil {

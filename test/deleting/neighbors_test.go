@@ -9,7 +9,7 @@ import (
 func TestCreatingDebeziumsDefaultPublicationWarns(t *testing.T) {
 	t.Parallel()
 	const warning = "another connector would adopt it"
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"publication.name=dbz_publication"}}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"publication.name=dbz_publication"}}).RecordSlot(), t: t}
 	r.Exec(`ALTER ROLE outbox_relay SUPERUSER`)
 	requireNone(t, r.run(0, "-publication.name", "own", "-check"), warning)
 	requireInOrder(t, r.run(0, "-check"), warning)
@@ -28,7 +28,7 @@ func TestSlotWithNameOfMarkerSurvives(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"snapshot.mode=initial"}}), t: t}
+			r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"snapshot.mode=initial", "progress.table=none"}}), t: t}
 			r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
 			slots(r)
 			requireInOrder(t, r.run(0, "-check", "-check.format", "json"), warning) // the relay has no place for a record yet

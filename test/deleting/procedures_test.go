@@ -207,12 +207,17 @@ func TestFirstStartDoesWhatItsAdviceSays(t *testing.T) {
 		promise string
 		missing int
 	}{
+		"":        {"skip the events written so far", 1},
 		"no_data": {"skips the events written so far", 1},
 		"initial": {"also sends the table's existing rows", 0},
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"snapshot.mode=" + mode}}), t: t}
+			config := deployment.Config{FakeKafka: true}
+			if mode != "" {
+				config.Options = []string{"snapshot.mode=" + mode}
+			}
+			r := &rig{Deployment: deployment.New(t, config).RecordSlot(), t: t}
 			r.Exec(`GRANT SELECT ON outbox TO outbox_relay`)
 			r.writeEvent()
 			r.stream(printed.Words(t, printed.Choice(t, r.awaitRemedy(), want.promise))...)

@@ -18,7 +18,7 @@ func TestWarnsBeforePollingOrRecovery(t *testing.T) {
 		t.Run(option, func(t *testing.T) {
 			t.Parallel()
 			withBothWriters(t, func(t *testing.T, deletes bool) {
-				r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, DeleteRows: deletes}), t: t}
+				r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, DeleteRows: deletes}).RecordSlot(), t: t}
 				r.stream("-slot.create")
 				r.StartWriting()
 				r.RequireDelivered()

@@ -54,6 +54,7 @@ func startRelay(t testing.TB, slot string, env ...string) *relay {
 	r := &relay{db: pgtest.NewDB(t), addr: freeAddress(t), slot: slot}
 	r.db.Exec(t, schema.DDL)
 	r.bootstrap, _ = kafkatest.NewFake(t, 1, nil)
+	proctest.SetUp(t, relayOptions(r.db, r.bootstrap, slot, r.addr)...)
 	r.Proc = proctest.Start(t, relayOptions(r.db, r.bootstrap, slot, r.addr), env)
 	r.await(t, "/readyz")
 	return r

@@ -42,9 +42,9 @@ func relayOneEvent(t *testing.T, dir string) {
 	db := pgtest.NewDB(t)
 	db.Exec(t, runIn(t, dir, nil, program, "-print-ddl"))
 	bootstrap, _ := kafkatest.NewFake(t, 1, []string{topic})
-	relay := proctest.Launch(t, procs.Config{Path: program, Args: []string{
-		"-database.url", db.DSN, "-slot.name", db.Name, "-slot.create", "-bootstrap.servers", bootstrap,
-	}}).Streaming(t)
+	options := []string{"-database.url", db.DSN, "-slot.name", db.Name, "-bootstrap.servers", bootstrap}
+	runIn(t, dir, nil, append([]string{program, "-setup"}, options...)...)
+	relay := proctest.Launch(t, procs.Config{Path: program, Args: options}).Streaming(t)
 	db.Exec(t, `INSERT INTO outbox (id, aggregatetype, aggregateid, type, payload) VALUES (gen_random_uuid(), 'Order', '7', 'Placed', '{}')`)
 	records := kafkatest.Read(t, strings.Split(bootstrap, ","), func(all []*kgo.Record) bool { return len(all) > 0 }, topic)
 	if got := records[0]; string(got.Key) != "7" || string(got.Value) != "{}" {

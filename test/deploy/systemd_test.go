@@ -142,6 +142,7 @@ func TestNotify(t *testing.T) {
 	const watchdog = 1500 * time.Millisecond
 	env := []string{"NOTIFY_SOCKET=" + n.path}
 	absent := freeAddress(t)
+	proctest.SetUp(t, relayOptions(db, absent, "deploy_notify", "127.0.0.1:0")...)
 	p := proctest.Start(t, relayOptions(db, absent, "deploy_notify", "127.0.0.1:0"), env)
 	told := n.must(t, "STATUS=not ready: ")
 	for range 3 {

@@ -22,7 +22,7 @@ func TestPolling(t *testing.T) {
 	topic := load.Topic("order")
 	g := follow(t, "docs/polling.md", topic, topic)
 	g.db.Exec(t, existingOutbox)
-	g.configure(t, "database.url="+g.relayURL+"\nbootstrap.servers="+g.brokers+"\n")
+	g.configure(t, "database.url="+g.relayURL+"\nbootstrap.servers="+g.brokers+"\nsnapshot.mode=no_data\n")
 	if out := g.next(t); strings.Contains(out, "error") { // role, set-up, check
 		t.Errorf("check: %s", out)
 	}

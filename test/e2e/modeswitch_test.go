@@ -23,7 +23,7 @@ const (
 // newPolledRig returns a rig whose table is set up for polling and has never had a slot.
 func newPolledRig(t *testing.T) *rig {
 	t.Helper()
-	r := newRig(t, setup{plain: true})
+	r := newRig(t, setup{plain: true, bare: true})
 	r.applyPollingDDL(t)
 	return r
 }
@@ -111,7 +111,7 @@ func TestStandbyTakesOverAfterModeSwitch(t *testing.T) {
 	}
 }
 
-// The standby started before the progress table existed, so it must not stream beside the poller.
+// The standby started before the outbox had a progress row, so it must not stream beside the poller.
 func TestOldStandbyNoticesSwitchToPolling(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{plain: true})
@@ -121,7 +121,7 @@ func TestOldStandbyNoticesSwitchToPolling(t *testing.T) {
 	standby.Send(t, syscall.SIGSTOP)
 	leader.Stop(t)
 	leader = r.stream(t, pollingMode)
-	wait.Until(t, patience, "the lease is held", r.holds(`NOT active AND (SELECT lease_until > now() AND mode = 'polling' FROM outbox_relay)`))
+	wait.Until(t, patience, "the lease is held", r.holds(`NOT active AND (SELECT lease_until > now() AND mode = 'polling' FROM outbox_relay WHERE outbox = 'outbox'::regclass)`))
 	rows := r.insert(t, "a", "b")
 	standby.Send(t, syscall.SIGCONT)
 	standby.Await(t, 0, leaseMessage)
@@ -132,7 +132,7 @@ func TestOldStandbyNoticesSwitchToPolling(t *testing.T) {
 func TestSwitchToPollingPassesUnlistedTable(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, setup{plain: true})
-	r.run(t, `CREATE TABLE outbox_archive (LIKE outbox); CREATE PUBLICATION outbox_relay FOR ALL TABLES`)
+	r.run(t, `CREATE TABLE outbox_archive (LIKE outbox); DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES`)
 	r.stream(t, "-slot.create").Stop(t)
 	r.applyPollingDDL(t)
 	r.run(t, `INSERT INTO outbox_archive (id, aggregatetype, aggregateid, type) VALUES (gen_random_uuid(), 'a', 'k', 'T')`)

@@ -9,7 +9,7 @@ import (
 
 func TestRecoveryIsReported(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, setup{plain: true})
+	r := newRig(t, setup{plain: true, bare: true})
 	r.launch(t, "-slot.recover").MustEnd(t, 2, "-setup")
 	r.launch(t, "-slot.recover", "-snapshot.mode=when_needed").MustEnd(t, 2, "slot.recover", "when_needed")
 	r.launch(t, "-slot.recover", "-message.prefix.include.list=outbox").MustEnd(t, 2, "slot.recover", "messages")

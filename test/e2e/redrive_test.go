@@ -66,6 +66,7 @@ func TestRedriveTellsTablesWithTheSameIDsApart(t *testing.T) {
 	r := newRig(t, setup{plain: true, table: `CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload text);
 		CREATE TABLE billing (LIKE outbox INCLUDING ALL)`})
 	args := []string{"-table.include.list=public.outbox,public.billing", "-errors.tolerance=all", "-errors.deadletterqueue.topic.name=" + r.slot + ".dead"}
+	r.setUp(t, args...)
 	p := r.stream(t, append(args, smallRequests)...)
 	r.run(t, `INSERT INTO billing VALUES (1, $1, 'a', 'T', 'small'), (2, $1, 'b', 'T', repeat('x', 30000))`, r.types[0])
 	r.db.AwaitConfirmed(t, r.slot, p.Done())
@@ -87,6 +88,7 @@ func TestAnotherTablesRecordDoesNotDeliverADeadLetter(t *testing.T) {
 		"-route.topic.replacement=" + topic, "-table.include.list=public.outbox,public.billing",
 		"-errors.tolerance=all", "-errors.deadletterqueue.topic.name=" + r.slot + ".dead",
 	}
+	r.setUp(t, args...)
 	p := r.stream(t, append(args, smallRequests)...)
 	r.run(t, `INSERT INTO billing VALUES (1, 'order', 'b', 'T', 'small')`)
 	r.run(t, `INSERT INTO outbox VALUES (1, 'order', 'a', 'T', repeat('x', 30000))`)

@@ -76,7 +76,9 @@ func TestEventThatKafkaCanNeverTakeStopsTheRelay(t *testing.T) {
 	for n, row := range refused {
 		t.Run(row.reason, func(t *testing.T) {
 			r.slot = fmt.Sprintf("%s_%d", r.slot, n) // begins behind the refused row before
-			p := r.stream(t, "-slot.create")
+			options := []string{"-slot.create", "-snapshot.mode=no_data"}
+			r.setUp(t, options...)
+			p := r.stream(t, options...)
 			good = append(good, r.insert(t, "k")...)
 			bad := r.insertRefused(t, n)
 			words := []string{bad, row.mend, "-skip.lsn", "errors.deadletterqueue.topic.name"}

@@ -59,7 +59,7 @@ func TestSentAgainBesideTheRelay(t *testing.T) {
 // TestSentAgainInOrderAndApart: a table with columns of its own, and another topic.
 func TestSentAgainInOrderAndApart(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, setup{table: `CREATE TABLE outbox (at int, event_id uuid, aggregatetype text, aggregateid text, type text, payload text)`})
+	r := newRig(t, setup{bare: true, table: `CREATE TABLE outbox (at int, event_id uuid, aggregatetype text, aggregateid text, type text, payload text)`})
 	ids := []string{outbox.NewID(), outbox.NewID(), outbox.NewID()}
 	for _, at := range []int{2, 0, 1} { // the slot is not even there
 		r.run(t, `INSERT INTO outbox VALUES ($1, $2, $3, 'k', 'Changed', 'x')`, at, ids[at], r.types[0])

@@ -34,6 +34,7 @@ type setup struct {
 	dead   bool             // no broker is there
 	fake   []kfake.Opt      // if set, the brokers are inside the test
 	table  string           // DDL of the table outbox; empty for Debezium's default columns
+	bare   bool             // the test prepares the database itself, instead of -setup
 	plain  bool             // without the race detector, also in make race
 }
 
@@ -75,8 +76,17 @@ func newRig(t testing.TB, s setup) *rig {
 			kafkatest.Topic(t, kafkatest.Shared(t), topic, partitions)
 		}
 	}
+	if !s.bare {
+		r.setUp(t)
+	}
 	r.seen = r.read(t, r.topics()...)
 	return r
+}
+
+// setUp runs -setup for a relay without slot recovery.
+func (r *rig) setUp(t testing.TB, extra ...string) {
+	t.Helper()
+	proctest.SetUp(t, append([]string{"-database.url", r.db.DSN, "-slot.name", r.slot, "-slot.recover=false"}, extra...)...)
 }
 
 // nobody is an address where nobody listens.

@@ -18,6 +18,8 @@ func TestVerifyMatchesDeadLetterOnlyWithItsOwnRow(t *testing.T) {
 			}
 			// These are older than the slot, and never sent.
 			r.run(t, `INSERT INTO billing VALUES (1, $1, 'k', 'T', 'same'), (2, $1, 'k', 'T', 'small'), (3, NULL, 'k', 'T', 'other')`, r.types[1])
+			args = append(args, "-snapshot.mode=no_data")
+			r.setUp(t, args...)
 			p := r.stream(t, args...)
 			r.run(t, `INSERT INTO outbox VALUES (1, NULL, 'k', 'T', 'same'), (2, $1, 'k', 'T', $2), (3, NULL, 'k', 'T', 'own'), (4, 'no topic!', 'k', 'T', '')`,
 				r.types[0], strings.Repeat("large", 1000))

@@ -56,7 +56,7 @@ func inBothModes(t *testing.T, test func(t *testing.T, mode string)) {
 // that -setup creates, which has slot recovery.
 type setup struct {
 	mode string
-	// manual starts from Debezium's table instead: with only a slot, or with the SQL of -print-ddl for polling.
+	// manual starts from Debezium's table instead: without slot recovery, or with the SQL of -print-ddl for polling.
 	manual  bool
 	server  *pgserver.Server
 	cluster *kafkaserver.Cluster
@@ -117,7 +117,9 @@ func (r *rig) prepareDatabase(t *testing.T) {
 	must(t, load.CreateTable(wait.Context(t, waitTimeout), r.db.DSN))
 	if r.mode == polling {
 		r.applyDDL(t)
+		return
 	}
+	proctest.SetUp(t, r.args...)
 }
 
 // completeFirstStart lets a relay create the slot. It polls meanwhile, which a test of replication must not depend on.

@@ -21,6 +21,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 )
 
 const (
@@ -128,6 +129,8 @@ func (p *play) run(t *testing.T) {
 	p.psql(t, "before.sql")
 	if p.polled {
 		p.setUp(t)
+	} else {
+		p.db.Exec(t, slotrow.SQL(p.slot))
 	}
 	config := filepath.Join(t.TempDir(), "connector.json")
 	if err := os.WriteFile(config, []byte(p.fill(t, "connector.json")), 0o600); err != nil {

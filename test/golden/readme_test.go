@@ -72,10 +72,12 @@ func (r readme) try(t *testing.T) {
 	p.judge(t, outcome{records: []records.Record{r.want}})
 }
 
-// start starts the relay with a command line and waits until it streams.
+// start runs the setup and the relay with a command line, and waits until it streams.
 func (p *play) start(t *testing.T, line []string) {
 	t.Helper()
-	p.relay = proctest.Start(t, append(line[1:], "-slot.name="+p.slot, "-topic.creation.default.partitions=1", "-web.listen-address=127.0.0.1:0"), nil)
+	options := append(line[1:], "-slot.name="+p.slot, "-topic.creation.default.partitions=1", "-web.listen-address=127.0.0.1:0")
+	proctest.SetUp(t, options...)
+	p.relay = proctest.Start(t, options, nil)
 	if _, err := p.relay.WaitLog(p.ctx, 0, procs.Field("message", "streaming")); err != nil {
 		t.Fatal(err)
 	}

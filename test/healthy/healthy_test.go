@@ -86,7 +86,7 @@ func emptiedPolledOutbox(t *testing.T) *rig {
 
 // busyMigratedOutbox is Debezium's table, which a job had cleaned up before it got a position column.
 func busyMigratedOutbox(t *testing.T) *rig {
-	r := &rig{Deployment: deployment.New(t, wellConfigured(deployment.Config{})), t: t}
+	r := &rig{Deployment: deployment.New(t, wellConfigured(deployment.Config{})).RecordSlot(), t: t}
 	r.start("-slot.create")
 	r.deliverSome()
 	r.stop()

@@ -67,6 +67,8 @@ func newStand(t *testing.T, b *broker, polling bool) *stand {
 	must(t, "create tables", billing.CreateTables(wait.Context(t, patience), s.open(t)))
 	if polling {
 		s.setUpPolling(t)
+	} else {
+		proctest.SetUp(t, "-database.url", s.db.DSN, "-slot.name", s.db.Name, "-table.include.list", "public.outbox", "-slot.recover=false")
 	}
 	s.seen = newJudge(t, b.Bootstrap(), s.topic)
 	return s

@@ -81,7 +81,7 @@ func TestRowsSkippedByANewProgressRowAreKept(t *testing.T) {
 	running.Stop(t)
 	r.exec(insert + `; DELETE FROM outbox_relay`)
 	r.setUp()
-	r.relay("-mode", "polling")
+	r.relay("-mode", "polling", "-snapshot.mode", "no_data")
 	r.exec(insert)
 	r.pruneTo(500)
 }

@@ -78,7 +78,8 @@ func (r *rig) count(sql string) (n int) {
 func (r *rig) relay(args ...string) *proctest.Relay {
 	r.t.Helper()
 	if args == nil {
-		args = []string{"-slot.create"}
+		args = []string{"-slot.create", "-snapshot.mode=no_data"}
+		proctest.SetUp(r.t, append(args, "-database.url", r.db.DSN)...)
 	}
 	return proctest.Launch(r.t, procs.Config{Args: append(args, "-database.url", r.db.DSN, "-bootstrap.servers", r.bootstrap)}).Streaming(r.t)
 }

@@ -47,9 +47,8 @@ func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 	r := withoutPosition(t)
 	r.SetUp("-slot.create")
 	r.relay = r.Relay("-slot.create").Streaming(t)
-	r.stopRelay()
 	r.Exec(`ALTER ROLE outbox_relay SET default_transaction_read_only = on`)
-	r.relay = r.Relay().Streaming(t)
+	r.reconnect()
 	r.StartWriting()
 	r.requireConfirming()
 	r.Exec(`ALTER ROLE outbox_relay RESET ALL`)
@@ -62,8 +61,11 @@ func TestRestartAfterReadOnlyPeriodKeepsTheSlot(t *testing.T) {
 func TestSnapshotIsRepeatedAfterItsMarkerWasDropped(t *testing.T) {
 	t.Parallel()
 	for record, prepare := range map[string]func(*rig){
-		"progress row":        func(r *rig) { r.SetUp("-slot.create") },
-		"publication comment": func(r *rig) { r.Exec(`ALTER PUBLICATION outbox_relay OWNER TO outbox_relay`) },
+		"progress row": func(r *rig) { r.SetUp("-slot.create") },
+		"publication comment": func(r *rig) {
+			r.MustShell(`echo progress.table=none >> outbox-relay.conf`)
+			r.Exec(`ALTER PUBLICATION outbox_relay OWNER TO outbox_relay`)
+		},
 	} {
 		t.Run(record, func(t *testing.T) {
 			t.Parallel()

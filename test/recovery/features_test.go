@@ -97,7 +97,7 @@ func TestAvroAndDeadLetters(t *testing.T) {
 
 func TestSetupOnLiveTable(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}).RecordSlot(), t: t}
 	r.relay = r.Relay("-slot.create").Streaming(t)
 	r.StartWriting()
 	r.Relay("-check").MustEnd(t, 0, "would not survive a failover", "-slot.recover")

@@ -216,7 +216,7 @@ func TestBlueGreenSwitchWithoutSetval(t *testing.T) {
 // The position that the setup SQL stores is no checkpoint: older events may wait in the slot.
 func TestSlotLostBeforeFirstCheckpoint(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}), t: t}
+	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true}).RecordSlot(), t: t}
 	r.Relay("-slot.create").Streaming(t).Stop(t)
 	r.StartWriting()
 	r.ApplyDDL("-slot.recover")

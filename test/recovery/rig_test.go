@@ -106,6 +106,14 @@ func (r *rig) survive(cause string, fault func()) {
 	r.awaitMetric("slot_recoverable", func(v float64) bool { return v == 1 })
 }
 
+// reconnect ends the relay's connections, and waits until it streams again.
+func (r *rig) reconnect() {
+	r.t.Helper()
+	mark := r.relay.Mark()
+	r.Outage(func() {})
+	r.relay.Await(r.t, mark, "streaming")
+}
+
 // dropSlotInOutage drops the slot while it holds undelivered events.
 func (r *rig) dropSlotInOutage() { r.Outage(r.DropSlot) }
 

@@ -122,7 +122,7 @@ func TestInterruptedSnapshotKeepsMovedSlot(t *testing.T) {
 func TestLostMarkerDoesNotCostReadableSlot(t *testing.T) {
 	t.Parallel()
 	r := withTableAndMessages(t)
-	r.CreateSlot()
+	r.RecordSlot().CreateSlot()
 	r.Exec(`SELECT pg_copy_logical_replication_slot('outbox_relay', 'outbox_relay_snapshot')`)
 	r.writeOlderRows()
 	r.InvalidateSlot()
@@ -141,6 +141,7 @@ func TestMarkerKeepsEventsOfSlotThatIsLostDuringSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := withTableAndMessages(t)
+			r.RecordSlot()
 			r.writeOlderRows()
 			release := r.startHeldSnapshot("-snapshot.mode", "when_needed")
 			r.writeOnlyToSlot()

@@ -18,7 +18,8 @@ func (s *stand) testOptionalFieldInAnArray(t *testing.T) {
 			"-table.expand.json.payload", "-value.converter", "avro", "-value.converter.schema.registry.url", "http://" + s.link.Addr() + confluent,
 		}, options...)})
 	}
-	relay := launch().Streaming(t)
+	launch("-setup", "-slot.recover=false", "-snapshot.mode=no_data").MustEnd(t, 0)
+	relay := launch("-snapshot.mode=no_data").Streaming(t)
 	s.insert(t, "cart", "k", `{"items": [{"cents": 1}]}`)
 	s.insert(t, "cart", "k", `{"items": [{"cents": 1}, {"cents": 2, "discount": 3}]}`)
 	relay.MustEnd(t, 3, "SCHEMA_REFUSED", advice)

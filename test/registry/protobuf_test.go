@@ -65,6 +65,7 @@ func (s *stand) testProtobufRecipe(t *testing.T) {
 	must(t, err)
 	db := pgtest.NewDB(t)
 	db.Exec(t, schema.DDL+"ALTER TABLE outbox ALTER payload TYPE bytea USING NULL")
+	proctest.SetUp(t, "-database.url", db.DSN, "-slot.name", "protobuf", "-publication.name", "protobuf", "-value.converter", "bytearray")
 	relay := proctest.Launch(t, procs.Config{Args: []string{
 		"-database.url", db.DSN, "-slot.name", "protobuf", "-publication.name", "protobuf",
 		"-bootstrap.servers", strings.Join(s.brokers, ","), "-topic.creation.enable", "-value.converter", "bytearray",

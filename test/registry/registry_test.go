@@ -45,6 +45,7 @@ func newStand(t *testing.T) *stand {
 	bootstrap, cluster := kafkatest.NewFake(t, 1, nil)
 	s := &stand{db: pgtest.NewDB(t), brokers: cluster.ListenAddrs(), schemas: registryClient(t, registry), link: link}
 	s.db.Exec(t, `CREATE TABLE outbox (id serial PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, payload jsonb)`)
+	proctest.SetUp(t, "-database.url", s.db.DSN, "-slot.name", "registry", "-publication.name", "registry")
 	url := "http://" + link.Addr() + confluent
 	s.relay = proctest.Launch(t, procs.Config{Args: []string{
 		"-database.url", s.db.DSN, "-slot.name", "registry", "-publication.name", "registry", "-bootstrap.servers", bootstrap,

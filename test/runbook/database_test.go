@@ -87,6 +87,7 @@ func testEndLongTransaction(t *testing.T, s *section) {
 	o.must(err)
 	pid := fmt.Sprint(conn.PgConn().PID())
 	second := o.Relay("-slot.name", "second", "-slot.create", "-slot.recover=false", "-transactional.id=",
+		"-progress.table", "none", "-snapshot.mode", "no_data",
 		"-route.topic.replacement", o.Topic("second")).Listening(t)
 	second.Await(t, 0, "a new replication slot or a snapshot is blocked by an open transaction")
 

@@ -242,7 +242,7 @@ func testSlotReplaced(t *testing.T, s *section) {
 	o.relay.Stop(t)
 	o.AwaitWrites()
 	o.DropSlot()
-	o.relay = o.Relay("-slot.create").Streaming(t)
+	o.relay = o.Relay("-slot.create", "-snapshot.mode", "no_data").Streaming(t)
 	o.AwaitWrites()
 	o.prepareByHand()
 	o.requireOutput("FAILED")

@@ -114,7 +114,7 @@ func newManualOperator(t *testing.T, s *section, config deployment.Config) *oper
 	if config.Table == "" {
 		config.Table = timedTable
 	}
-	o := &operator{Deployment: deployment.New(t, config), t: t, pending: s.blocks}
+	o := &operator{Deployment: deployment.New(t, config).RecordSlot(), t: t, pending: s.blocks}
 	o.shareConfig()
 	o.CreateSlot()
 	o.relay = o.Relay().Streaming(t)
@@ -135,7 +135,7 @@ func (o *operator) begin() {
 
 func (o *operator) awaitCheckpoint() {
 	o.t.Helper()
-	o.Await(`SELECT bool_and(mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT fresh) FROM outbox_relay`)
+	o.Await(`SELECT bool_and(mode = 'replication' AND checkpoint_at IS NOT NULL AND NOT fresh) FROM outbox_relay WHERE name = 'outbox_relay'`)
 }
 
 // sharedConfig is the one file that the manual gives to both programs.

@@ -115,12 +115,15 @@ func TestRemovalKeepsEvents(t *testing.T) {
 // A migrated relay has Debezium's names, and another connector shares its role and its publication.
 func TestRemovalAfterMigration(t *testing.T) {
 	t.Parallel()
-	for name, setUp := range map[string]bool{"after -setup": true, "without -setup": false} {
+	for name, setUp := range map[string]bool{"after -setup": true, "without a progress table": false} {
 		t.Run(name, func(t *testing.T) {
 			forBothWriters(t, func(t *testing.T, config deployment.Config) {
 				config.FakeKafka = true
 				if !setUp && !config.DeleteRows {
 					config.Options = nil // slot recovery needs the setup
+				}
+				if !setUp {
+					config.Options = append(config.Options, "progress.table=none")
 				}
 				config.Options = append(config.Options, "slot.name=debezium", "publication.name=dbz_publication", "database.user=Debezium")
 				o := &operator{Deployment: deployment.New(t, config), t: t}

@@ -15,7 +15,7 @@ func TestRecoverySetupGuide(t *testing.T) {
 	o.next()
 	o.relay.Stop(t)
 	o.next()
-	o.Await(`SELECT NOT fresh FROM outbox_relay`)
+	o.Await(`SELECT NOT fresh FROM outbox_relay WHERE name = 'outbox_relay'`)
 	o.requireOutput("delivery survives a failover")
 	o.Outage(o.DropSlot)
 	o.relay.Await(t, 0, "slot recovery complete")

@@ -35,6 +35,7 @@ func TestPartitionGroups(t *testing.T) {
 	for _, group := range groups {
 		group.remove()
 	}
+	whole.options["snapshot.mode"] = "no_data"
 	whole.setUp()
 	whole.start()
 	f.startWriting(whole.db, "public")

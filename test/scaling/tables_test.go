@@ -26,7 +26,9 @@ func beforeSplit(f *fleet) (first, second *relay) {
 	first.start()
 	f.startWriting(first.db, "billing", "orders")
 	f.awaitDelivery()
-	return first, first.another(secondName, first.db, "")
+	second = first.another(secondName, first.db, "")
+	second.options["snapshot.mode"] = "no_data"
+	return first, second
 }
 
 // handOver follows steps 2 to 5, in a way that causes no duplicates.

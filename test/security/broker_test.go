@@ -21,6 +21,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -138,6 +139,7 @@ func newOutbox(t *testing.T, c *cluster) *outbox {
 	t.Helper()
 	o := &outbox{DB: pgtest.NewDB(t), topic: unique("orders.")}
 	o.Exec(t, schema.DDL)
+	proctest.SetUp(t, o.args()...)
 	kafkatest.Topic(t, c.Cluster, o.topic, 1)
 	return o
 }

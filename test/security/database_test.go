@@ -24,6 +24,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -81,6 +82,7 @@ func newDatabase(t *testing.T, server *pgserver.Server, a authorities) *database
 	d := &database{DB: pgtest.CreateDB(t, server), authorities: a, scramRole: unique("relay_")}
 	d.Exec(t, fmt.Sprintf("CREATE ROLE %s LOGIN REPLICATION PASSWORD '%s' IN ROLE scram", d.scramRole, password))
 	d.Exec(t, schema.DDL+"; CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')")
+	d.Exec(t, slotrow.SQL(d.Name))
 	d.bootstrap, d.cluster = kafkatest.NewFake(t, 1, []string{topic})
 	return d
 }
@@ -301,7 +303,7 @@ func documented(t testing.TB) (sql []string, hba string) {
 	return strings.SplitAfter(strings.TrimSpace(block[1]), ";"), line[1]
 }
 
-// leastPrivilege gives the relay what the document says and nothing else: the role is made by a superuser, all the rest
+// leastPrivilege gives the relay what the document says for one without a progress table, and nothing else: the role is made by a superuser, all the rest
 // by an owner of the table who is none. The relay may not even read the table.
 func leastPrivilege(t *testing.T, d *database) {
 	sql, hba := documented(t)
@@ -310,7 +312,7 @@ func leastPrivilege(t *testing.T, d *database) {
 		t.Fatal(err)
 	}
 	d.Exec(t, "SELECT pg_reload_conf()")
-	d.Exec(t, `DROP PUBLICATION outbox_relay; CREATE ROLE app; ALTER TABLE outbox OWNER TO app;
+	d.Exec(t, `DROP TABLE outbox_relay; DROP PUBLICATION outbox_relay; CREATE ROLE app; ALTER TABLE outbox OWNER TO app;
 		GRANT CREATE ON DATABASE `+d.Name+` TO app; REVOKE ALL ON SCHEMA public FROM PUBLIC; GRANT USAGE ON SCHEMA public TO app`)
 	conn := d.Connect(t)
 	for _, statement := range sql {
@@ -324,8 +326,8 @@ func leastPrivilege(t *testing.T, d *database) {
 	}
 	d.scramRole = "outbox_relay"
 	env := []string{"PGPASSWORD=change me"}
-	check(t, 0, "", env, d.verified()...)
-	r := stream(t, env, d.verified()...)
+	check(t, 0, "", env, d.verified("-progress.table", "none")...)
+	r := stream(t, env, d.verified("-progress.table", "none")...)
 	d.arrives(t, 1)
 	r.Stop(t)
 	var more []string

@@ -19,6 +19,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/certs"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -106,6 +107,7 @@ func TestRegistryCredentialsAreUsedAndRotated(t *testing.T) {
 				".bearer.auth.identity.pool.id=pool-1",
 			}
 			args := []string{"-database.url", db.DSN, "-slot.name", db.Name, "-bootstrap.servers", bootstrap}
+			proctest.SetUp(t, args...)
 			if form == "flags" {
 				for _, option := range append(options, ".request.headers=X-Tenant=a%2Cb") {
 					args = append(args, "-value.converter"+option)

@@ -9,6 +9,7 @@ func TestTableBesideMessagesIsAdvisedAsAPattern(t *testing.T) {
 	t.Parallel()
 	const table = `"out$box+1"`
 	r := newRig(t, `CREATE TABLE `+table+` (id serial, `+columns+`); CREATE PUBLICATION outbox_relay FOR TABLE `+table+` WITH (publish = 'insert')`)
+	r.recordSlot()
 	command := r.command + " -message.prefix.include.list outbox -slot.create "
 	warning := r.find(r.check(command, 0), "table", "warning")
 	command += regexp.MustCompile(`-table.include.list \S+`).FindString(warning.Message)

@@ -54,6 +54,7 @@ func TestCheckFailsOnOptionsThatDoNotFitAStreamedTable(t *testing.T) {
 	r := newRig(t, defaultOutbox+`; ALTER TABLE outbox ADD created_at timestamptz DEFAULT now();
 		CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`)
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
+	r.recordSlot()
 	r.insert("outbox", 1, 2)
 	for _, option := range []string{" -table.field.event.timestamp created_at", " -route.by.field typo"} {
 		r.find(r.check(r.command+option, 2), "table", "error")
@@ -67,7 +68,7 @@ func TestCheckWarnings(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, `CREATE TABLE outbox (id bigserial PRIMARY KEY, aggregatetype text, aggregateid text, payload oid);
 		CREATE TABLE outbox_events (LIKE outbox); INSERT INTO outbox DEFAULT VALUES`)
-	command := r.command + " -mode polling -table.field.position id"
+	command := r.command + " -mode polling -table.field.position id" + leaveExistingRows
 	r.mustShell(command + " -print-ddl" + toPSQL)
 	r.exec(`ALTER TABLE outbox_relay DROP skipped, DROP state, DROP doubt, DROP slot_seen, DROP checkpoint_at, DROP start_position`)
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
@@ -88,6 +89,7 @@ func TestFailoverAdviceLeadsToRecovery(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, defaultOutbox+`; CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`)
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
+	r.recordSlot()
 	r.insert("outbox", 1, 3)
 	command := r.command
 	r.check(command+" -slot.recover", 2)

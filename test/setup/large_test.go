@@ -91,7 +91,7 @@ func TestSetupBuildsNoPartitionsIndexUnderLock(t *testing.T) {
 	d := newDeployment(t, newest(t), `CREATE TABLE outbox (`+paddedColumns+`, position bigserial) PARTITION BY LIST (aggregateid);
 		CREATE TABLE outbox_rest PARTITION OF outbox DEFAULT`+onePerPage+`; CREATE UNIQUE INDEX ON outbox_rest (position);`+
 		fmt.Sprintf(`INSERT INTO outbox (payload) SELECT generate_series(1, %d)`, largeRows))
-	d.setUp("", 0, "public.outbox_rest concurrently")
+	d.setUp(leaveExistingRows, 0, "public.outbox_rest concurrently")
 	if got := pgtest.Lines(t, d.db, `SELECT indexrelid::regclass::text FROM pg_index WHERE indrelid = 'outbox_rest'::regclass`); len(got) != 2 {
 		t.Errorf("the partition has the indexes %q, want its own and the concurrent one", got)
 	}

@@ -54,7 +54,7 @@ func TestSetupIndexesLargePartitionsConcurrently(t *testing.T) {
 	d := newDeployment(t, newest(t), `CREATE TABLE outbox (id uuid, `+columns+`) PARTITION BY LIST (aggregatetype);
 		CREATE TABLE outbox_orders PARTITION OF outbox FOR VALUES IN ('order') WITH (fillfactor = 10);
 		CREATE TABLE outbox_rest PARTITION OF outbox DEFAULT;
-		INSERT INTO outbox (payload) SELECT repeat('x', 800) FROM generate_series(1, 1100)`, "slot.recover=true")
+		INSERT INTO outbox (payload) SELECT repeat('x', 800) FROM generate_series(1, 1100)`, "slot.recover=true", "snapshot.mode=no_data")
 	d.setUp("", 0, "public.outbox_orders concurrently", "public.outbox_rest concurrently")
 	d.await("each table has one valid index", `SELECT FROM pg_index WHERE indrelid IN (SELECT relid FROM pg_partition_tree('outbox'))
 		HAVING count(*) = 3 AND bool_and(indisvalid)`)

@@ -82,7 +82,7 @@ func TestOutboxWithTheNameOfAnOwnTableIsRelayed(t *testing.T) {
 				d.setUp("", 0)
 			} else {
 				d.exec("CREATE ROLE " + d.db.Name + " LOGIN REPLICATION IN ROLE " + d.admin)
-				d.configure("slot.create=true")
+				d.configure("slot.create=true\nprogress.table=none")
 			}
 			d.start(d.command)
 			d.write(tt.table, 1, 2)

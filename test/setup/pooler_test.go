@@ -34,7 +34,7 @@ func TestOnlyADirectSessionOfTheSetupGetsALockTimeout(t *testing.T) {
 			if pooled {
 				r.env = append(r.env, "ADMIN_URL="+pooler.Start(t, r.db.Server)(r.db.Name))
 			}
-			r.mustShell(r.command + ` -mode polling -setup.url "$ADMIN_URL" -setup`)
+			r.mustShell(r.command + leaveExistingRows + ` -mode polling -setup.url "$ADMIN_URL" -setup`)
 			if got := pgtest.Lines(t, r.db, `SELECT lock_timeout FROM builds`); !slices.Equal(got, []string{want}) {
 				t.Errorf("the index was built with lock_timeout %q, want %s", got, want)
 			}

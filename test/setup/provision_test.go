@@ -295,7 +295,7 @@ func TestSetupRejectsBeforeAnyChange(t *testing.T) {
 func TestSetupIndexesALargeTableConcurrently(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t, newest(t), debeziumOutbox+`; ALTER TABLE outbox ADD position bigserial; ALTER TABLE outbox SET (fillfactor = 10);
-		INSERT INTO outbox (payload) SELECT to_jsonb(repeat('x', 800)) FROM generate_series(1, 1100)`)
+		INSERT INTO outbox (payload) SELECT to_jsonb(repeat('x', 800)) FROM generate_series(1, 1100)`, "snapshot.mode=no_data")
 	d.setUp("", 0, "concurrently", "1100 existing rows")
 	d.exec(`UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'outbox_position_idx'::regclass`) // as after an interrupted build
 	d.setUp("", 0, "concurrently")

@@ -35,7 +35,7 @@ func TestEmptyDatabaseHasOneRepair(t *testing.T) {
 			}
 			r.mustShell(repairs[0])
 			r.exec(writeSQL("outbox", 1, 2))
-			r.mustLack(r.check(command, 0), "continuity", "new_column")
+			r.mustLack(r.check(command, 0), "progress", "new_column")
 			r.start(command)
 			r.awaitEvents(1, 2)
 		})
@@ -68,23 +68,24 @@ func TestCheckWarnsAboutRowsThatCanVanish(t *testing.T) {
 	r.mustLack(r.check(command, 0), "hazard")
 }
 
-func TestCheckWarnsThatAReplacedSlotIsUndetectable(t *testing.T) {
+func TestCheckRepairsAnUnrecordedSlot(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, defaultOutbox+`; CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`)
 	r.exec(`SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
-	r.mustShell(r.find(r.check(r.command, 0), "continuity", "warning").Repair)
-	r.mustLack(r.check(r.command, 0), "continuity")
+	r.insert("outbox", 1, 2)
+	r.mustShell(r.find(r.check(r.command, 2), "progress", "error").Repair)
+	r.mustLack(r.check(r.command, 0), "progress")
+	r.start(r.command)
+	r.awaitEvents(1, 2)
 }
 
-func TestCheckPredictsWhatTheRelayCanWrite(t *testing.T) {
+func TestCheckRepairsAProgressTableThatTheRelayCannotWrite(t *testing.T) {
 	t.Parallel()
 	const readOnly = "ALTER ROLE $role SET default_transaction_read_only = on"
-	for name, tt := range map[string]struct{ ddl, damage, check string }{
-		"read-only":                 {"", readOnly, "failover"},
-		"read-only and no position": {debeziumOutbox, readOnly, "progress"},
-		"row-level security":        {"", "ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY", "progress"},
-		"index dropped":             {"", "DROP INDEX outbox_position_idx", "failover"},
-		"position dropped":          {"", "ALTER TABLE outbox DROP position", "failover"},
+	for name, tt := range map[string]struct{ ddl, damage string }{
+		"read-only":                 {"", readOnly},
+		"read-only and no position": {debeziumOutbox, readOnly},
+		"row-level security":        {"", "ALTER TABLE outbox_relay ENABLE ROW LEVEL SECURITY"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -93,12 +94,33 @@ func TestCheckPredictsWhatTheRelayCanWrite(t *testing.T) {
 			d.startUntilStreaming().Stop(t)
 			d.exec(strings.ReplaceAll(tt.damage, "$role", d.db.Name))
 			d.write("outbox", 1, 2)
+			d.exec(d.find(d.check(d.command, 2), "progress", "error").Repair)
+			d.mustLack(d.check(d.command, 0), "progress")
+			d.start(d.command)
+			d.awaitEvents(1, 2)
+		})
+	}
+}
+
+func TestCheckPredictsAStreamWithoutRecovery(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]string{
+		"index dropped":    "DROP INDEX outbox_position_idx",
+		"position dropped": "ALTER TABLE outbox DROP position",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, newest(t), "")
+			d.setUp("", 0)
+			d.startUntilStreaming().Stop(t)
+			d.exec(damage)
+			d.write("outbox", 1, 2)
 			before := d.check(d.command, 0)
-			d.find(before, tt.check, "warning")
+			d.find(before, "failover", "warning")
 			d.start(d.command)
 			d.awaitEvents(1, 2)
 
-			d.repair(before, tt.check)
+			d.repair(before, "failover")
 			for _, f := range d.check(d.command, 0).Checks {
 				if strings.Contains(f.Message, "not protected") {
 					t.Errorf("still reported after its repair: %+v", f)

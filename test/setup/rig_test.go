@@ -20,6 +20,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -27,6 +28,10 @@ const (
 	timeout = time.Minute
 	topic   = "outbox.event.order"
 	toPSQL  = ` | psql "$ADMIN_URL" -v ON_ERROR_STOP=1`
+
+	// leaveExistingRows is the option for a first start on a table that has rows.
+	leaveExistingRows = " -snapshot.mode no_data"
+
 	columns = `aggregatetype text DEFAULT 'order', aggregateid text DEFAULT '1', payload text`
 )
 
@@ -67,6 +72,12 @@ func newShell(t *testing.T, db *pgtest.DB) *rig {
 func (r *rig) exec(sql string) {
 	r.t.Helper()
 	r.db.Exec(r.t, sql)
+}
+
+// recordSlot lets the relay record its slot, in a database that the test has not set up.
+func (r *rig) recordSlot() {
+	r.t.Helper()
+	r.exec(slotrow.SQL(r.db.Name))
 }
 
 // insert writes events whose payloads are the numbers from first to last.
@@ -134,7 +145,7 @@ func (r *rig) repair(in report, name string) {
 
 func (r *rig) start(command string) *proctest.Relay {
 	r.t.Helper()
-	words := strings.Split(strings.TrimSpace(r.mustShell(`printf '%s\n' `+command)), "\n")
+	words := strings.Split(strings.TrimSuffix(r.mustShell(`printf '%s\n' `+command), "\n"), "\n")
 	return proctest.Launch(r.t, procs.Config{Args: words[1:]}).Streaming(r.t)
 }
 

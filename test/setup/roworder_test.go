@@ -31,9 +31,10 @@ func newBacklog(t *testing.T, options string) *rig {
 	return r
 }
 
+// setUpAsAdmin runs the setup, which does its work and then asks what is to become of the backlog.
 func (r *rig) setUpAsAdmin() (output string) {
 	r.t.Helper()
-	return r.mustShell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" ` + r.command + " -setup")
+	return r.mustShell(`OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" ` + r.command + " -setup; [ $? = 2 ]")
 }
 
 // takeSnapshot runs the relay until a snapshot is complete, and returns its log.
@@ -73,9 +74,9 @@ func TestAdvisedSnapshotKeepsTheOrder(t *testing.T) {
 			r := newBacklog(t, mode)
 			followOrderAdvice(t, r.mustShell(r.command+" -print-ddl=migration | grep '^--'"))
 			order := followOrderAdvice(t, r.setUpAsAdmin())
-			for line := range strings.Lines(r.mustShell(r.command + " -check -check.format json | tr -d '\\n' | tr '{' '\\n'")) {
-				if strings.Contains(line, "-snapshot.mode initial") && !strings.Contains(line, orderOption) {
-					t.Errorf("-check advises a snapshot without an order: %s", line)
+			for _, f := range r.check(r.command, 2).Checks {
+				if advice := f.Message + f.Repair + f.Then; strings.Contains(advice, "-snapshot.mode initial") && !strings.Contains(advice, orderOption) {
+					t.Errorf("-check advises a snapshot without an order: %s", advice)
 				}
 			}
 			requireWithout(t, unorderedWarning, r.takeSnapshot("-snapshot.mode initial "+order))
@@ -114,7 +115,7 @@ func TestRowsWithPositionsNeedNoOrder(t *testing.T) {
 			r := newBacklog(t, mode+" -table.field.position n")
 			requireWithout(t, orderOption, r.mustShell(r.command+" -print-ddl=migration | grep '^--'"))
 			requireWithout(t, orderOption, r.setUpAsAdmin())
-			requireWithout(t, orderOption, r.mustShell(r.command+" -check"))
+			requireWithout(t, orderOption, r.mustShell(r.command+" -check; [ $? = 2 ]"))
 			requireWithout(t, orderOption, r.takeSnapshot("-snapshot.mode initial"))
 			r.awaitEvents(1, 3)
 			requireWithout(t, cannotJudge, r.mustShell(r.command+" -verify true"))
@@ -140,7 +141,7 @@ func TestAdviceForALostSlotNamesTheOrder(t *testing.T) {
 			r := newBacklog(t, " -slot.recover=false")
 			r.exec(test.change)
 			r.setUpAsAdmin()
-			r.start(r.command).Stop(t)
+			r.start(r.command + leaveExistingRows).Stop(t)
 			(&deployment{rig: r}).dropSlot()
 
 			var order string
@@ -177,7 +178,7 @@ func TestAdvisedResendKeepsTheOrder(t *testing.T) {
 			r := newBacklog(t, " -slot.recover=false")
 			r.exec(test.change)
 			r.setUpAsAdmin()
-			r.start(r.command).Stop(t)
+			r.start(r.command + leaveExistingRows).Stop(t)
 
 			resend := r.command + " -resend true "
 			preview := r.mustShell(resend + "|| [ $? = 2 ]") // without a terminal, it stops after the preview

@@ -106,10 +106,13 @@ func (r *round) prepareDeployment(ctx context.Context) error {
 	if err == nil && !r.plan.polling {
 		err = r.exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, r.name)
 	}
-	if err == nil && (r.plan.polling || d.recover) {
-		err = r.setUpProgress(ctx, r.name)
+	switch {
+	case err != nil:
+		return err
+	case r.plan.polling || d.recover:
+		return r.setUpProgress(ctx, r.name)
 	}
-	return err
+	return r.setUpSlot(ctx, "-table.include.list", d.tableList())
 }
 
 // setUpProgress runs the relay's setup SQL. It is retried because it gives up on a lock after two seconds.

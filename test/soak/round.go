@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,10 +152,22 @@ func (r *round) prepareOutbox(ctx context.Context) error {
 	}
 	err := errors.Join(r.exec(ctx, `ALTER ROLE `+relayRole+` SUPERUSER`), load.CreateTable(ctx, r.stand.postgres.DSN(r.name)),
 		r.exec(ctx, `ALTER TABLE outbox ALTER id SET DEFAULT gen_random_uuid()`))
-	if err != nil || !r.plan.polling {
+	if err != nil {
 		return err
 	}
+	if !r.plan.polling {
+		return r.setUpSlot(ctx)
+	}
 	return procs.SetUpPolling(ctx, r.stand.relay, r.stand.postgres.DSN(r.name), r.name)
+}
+
+// setUpSlot runs -setup for a relay that streams without slot recovery.
+func (r *round) setUpSlot(ctx context.Context, more ...string) error {
+	admin := r.stand.postgres.DSN(r.name)
+	return procs.SetUp(ctx, r.stand.relay, append([]string{
+		"-setup.url", admin, "-database.url", strings.Replace(admin, "postgres@", relayRole+"@", 1), "-database.password.file", r.stand.passwordFile(),
+		"-slot.name", r.name, "-slot.recover=false",
+	}, more...)...)
 }
 
 // mode is the -mode that relays are started with now.

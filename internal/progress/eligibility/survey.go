@@ -14,6 +14,7 @@ import (
 
 // Result sorts the outbox tables by whether they can be tracked.
 type Result struct {
+	All   []*Table
 	Ready []*Table
 	// Problems explains the tables that are not ready, and the progress rows of tables that the
 	// options no longer select. It is nil if there are none.
@@ -51,7 +52,7 @@ func Outboxes(ctx context.Context, conn *pgx.Conn, c *progress.Config) (survey *
 		}
 	}
 
-	survey = &Result{ProblemsOf: make(map[uint32][]error), hasRetiredTable: stored.dropped || stored.orphans != nil}
+	survey = &Result{All: tables, ProblemsOf: make(map[uint32][]error), hasRetiredTable: stored.dropped || stored.orphans != nil}
 	problems := []error{denied}
 	for _, t := range tables {
 		var wrong []error

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/install"
@@ -68,9 +69,11 @@ func (c *Config) SetupSQL(role string) string {
 	}
 	sql += "\n-- The pruner's state.\n" + repair.SubscriberComment + install.CreateStateSQL(c.State) + ";\n" + install.GrantSQL(install.StatePrivileges, c.State, role) + ";\n"
 	store := progress.Store{Table: c.Progress.Table, Position: c.Progress.Column}
-	sql += "\n-- The relay's progress, if -mode polling or -slot.recover is set up.\n"
-	sql += block("grant", fmt.Sprintf(progressGrantsSQL, pgsession.Literal(store.Table.SQL()), pgsession.Quote(store.Table.Schema), pgsession.Quote(role),
-		store.Table.SQL(), store.SequencesSQL(), pgsession.Literal(role)))
+	if store.Table != (dbstate.Name{}) {
+		sql += "\n-- The relay's progress, if -mode polling or -slot.recover is set up.\n"
+		sql += block("grant", fmt.Sprintf(progressGrantsSQL, pgsession.Literal(store.Table.SQL()), pgsession.Quote(store.Table.Schema), pgsession.Quote(role),
+			store.Table.SQL(), store.SequencesSQL(), pgsession.Literal(role)))
+	}
 	for _, grant := range install.OptionalGrants(role) {
 		sql += "\n-- Optional: " + grant.Purpose + ".\n" + block("optional", fmt.Sprintf(optionalGrantSQL, grant.HeldSQL, grant.SQL))
 	}

@@ -92,7 +92,7 @@ func (s *Settings) declareProof(g *options.Group) {
 	g.List(&s.slots, "slot.name", []string{sharedfile.DefaultSlot}, "comma-separated `slots` of the relays that must deliver a row before it is deleted")
 	g.List(&s.publications, "publication.name", []string{sharedfile.DefaultPublication}, "`publication` of the slots: one for all, or one per slot", options.VerbatimName())
 	options.Parsed(g, &p.Progress.Table, "progress.table", progress.DefaultProgress.String(),
-		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", dbstate.ParseName, options.Identifier())
+		"`table` in which the relays record which rows Kafka has acknowledged, as in the relay's option", progress.ParseTable, options.Identifier())
 	g.String(&p.Progress.Column, "table.field.position", progress.DefaultPosition, "`column` that numbers the events, as in the relay's option", options.NotEmpty())
 	options.Parsed(g, &p.State, "state.table", install.DefaultState.String(), "`table` that stores the pruner's state", dbstate.ParseName, options.Identifier())
 	g.Duration(&p.ConfirmTimeout, "confirm.timeout", 30*time.Second, "how long a pass waits for the relays to catch up", options.AtLeast(time.Duration(0)))

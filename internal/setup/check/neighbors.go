@@ -45,7 +45,7 @@ func (n *notes) otherReaders(ctx context.Context, conn *pgx.Conn, outboxes []*el
 	}
 	warnings := notes{Config: n.Config, side: n.side}
 	for _, p := range publications {
-		if !progressTable.Exists && p.GetsNewTable(n.Polling.Progress.Schema) {
+		if !progressTable.Exists && n.Polling.Progress != (dbstate.Name{}) && p.GetsNewTable(n.Polling.Progress.Schema) {
 			warnings.warn("other_readers", "", "%s", repair.SharedTables(p.Name, "the tables that -setup would create, such as "+n.Polling.Progress.String()))
 		}
 		gains := func(t *eligibility.Table) bool { return lacksPosition(t) && p.GetsNewColumn(&t.Table) }

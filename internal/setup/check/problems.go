@@ -28,6 +28,9 @@ func (n *notes) problems(ctx context.Context) {
 			if !p.Fails() && (p.Effect != source.Unprotected || n.verdict.Failure() == nil) {
 				f.Level, f.Code = Warning, 0
 			}
+			if p.Subject == source.AboutProgress {
+				n.keepRecoveryOff(&f)
+			}
 			f.Message = n.consequence(p.Effect) + f.Message
 			n.add(f)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/faultproxy"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -104,6 +105,13 @@ func (d *Deployment) DropSlot() {
 func (d *Deployment) CreateSlot() {
 	d.t.Helper()
 	d.Exec(`SELECT pg_create_logical_replication_slot('outbox_relay', 'pgoutput')`)
+}
+
+// RecordSlot completes an installation from New with the record of its slot, without the other changes of -setup.
+func (d *Deployment) RecordSlot() *Deployment {
+	d.t.Helper()
+	d.Exec(slotrow.SQL("outbox_relay"))
+	return d
 }
 
 // InvalidateSlot makes PostgreSQL invalidate the slot for exceeding max_slot_wal_keep_size.

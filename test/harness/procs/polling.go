@@ -7,6 +7,14 @@ import (
 	"os/exec"
 )
 
+// SetUp runs -setup with a relay's options.
+func SetUp(ctx context.Context, relay string, options ...string) error {
+	if out, err := exec.CommandContext(ctx, relay, append([]string{"-setup"}, options...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("run -setup: %w: %s", err, out)
+	}
+	return nil
+}
+
 // SetUpPolling does with a database what the documents say: the relay's own SQL, by psql. more are options for
 // other tables than a plain public.outbox.
 func SetUpPolling(ctx context.Context, relay, dsn, slot string, more ...string) error {

@@ -65,6 +65,14 @@ func Build(t testing.TB, pkg string, flags ...string) string {
 	return path
 }
 
+// SetUp runs -setup with a relay's options, as a user does before the first start.
+func SetUp(t testing.TB, options ...string) {
+	t.Helper()
+	if err := procs.SetUp(t.Context(), Build(t, procs.RelayPackage), options...); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Start runs the relay with the given arguments and additional environment (NAME=value). It is killed when the test
 // ends, whatever came of it; a failed test gets its last lines.
 func Start(t testing.TB, args, env []string) *procs.Proc {

@@ -1,0 +1,39 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
+)
+
+// findPassedOver returns the tables that have rows below the position at which the setup lets a first start begin to poll.
+// It includes those that cannot be polled yet, because the first start is over by the time they are repaired.
+func (s *Settings) findPassedOver(ctx context.Context, conn *pgx.Conn, tables []*eligibility.Table) (filled []dbstate.Name, _ error) {
+	for _, t := range tables {
+		if t.Mode != string(progress.Polls) || !t.Fresh { // another relay may just have started, and moved that position
+			continue
+		}
+		condition := dbstate.AnyRow
+		if t.Position.Meets(dbstate.ForSetup) {
+			condition = fmt.Sprintf("%s <= %d", pgsession.Quote(s.Polling.Position), t.Done)
+		}
+		err := pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
+			found, err := t.MayHaveRows(ctx, conn, condition)
+			if found {
+				filled = append(filled, t.Name)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return filled, nil
+}

@@ -1,0 +1,34 @@
+package progress
+
+import (
+	"fmt"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/repair"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
+)
+
+// AboutExistingRows is the reason of RequireSnapshotMode's error, and the name of its finding.
+const AboutExistingRows = "existing_rows"
+
+// RequireSnapshotMode returns the error that stops a first start which would pass over the rows of some tables, or nil if
+// there are no such tables. No default is safe: sending the rows may replay a history that another program has delivered,
+// and rows that are sent after the first start follow newer events of their keys.
+func RequireSnapshotMode(tables []dbstate.Name) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	which := tables[0].String()
+	if len(tables) > 1 {
+		which += fmt.Sprintf(" and %d more", len(tables)-1)
+	}
+	choice := repair.Procedure{
+		Cause: errclass.Configuration.Problem(AboutExistingRows, "the relay cannot tell whether the existing rows of %s were already sent", which),
+		Alternatives: []repair.Step{
+			repair.Do("To send them before any new event, set " + repair.Setting("snapshot.mode", "initial")).WithUnsortedSnapshot(),
+			repair.Do("To leave them unsent, set " + repair.Setting("snapshot.mode", "no_data")),
+		},
+		Link: "docs/setup.md#existing-rows",
+	}
+	return choice.Problem()
+}

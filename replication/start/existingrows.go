@@ -1,0 +1,77 @@
+package start
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication"
+)
+
+// A new slot lacks the rows that were committed before it. Unless snapshot.mode says what becomes of them, there must be none.
+
+// readFilled finds the outboxes that have rows, if the start would otherwise create a slot and pass over them.
+func (s *Session) readFilled(ctx context.Context, f *Facts) error {
+	first := &judge{cfg: s.cfg, Facts: f, memory: new(Memory)}
+	if !s.cfg.SnapshotUnset || f.own() > 0 || first.mayMakeSlot() != nil {
+		return nil
+	}
+	return pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}.Run(ctx, s.sql, func(ctx context.Context) (err error) {
+		if f.filled, err = f.findFilled(ctx, s.sql); f.filled == nil {
+			return err
+		}
+		// Another relay may just have created the slot, and the rows may be newer than that.
+		slot, err := dbstate.ReadSlot(ctx, s.sql, s.cfg.Slot)
+		if slot.State != dbstate.SlotMissing {
+			f.filled = nil
+		}
+		return err
+	})
+}
+
+func (f *Facts) findFilled(ctx context.Context, conn *pgx.Conn) (filled []dbstate.Name, _ error) {
+	tables, err := dbstate.Describe(ctx, conn, relationsOf(f.outboxes()), dbstate.Details{})
+	if err != nil {
+		return nil, fmt.Errorf("look up the outbox tables: %w", err)
+	}
+	for _, t := range tables {
+		found, err := t.MayHaveRows(ctx, conn, dbstate.AnyRow)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			filled = append(filled, t.Name)
+		}
+	}
+	return filled, nil
+}
+
+// requireEmptyAtSlot repeats the search in the snapshot that the slot's creation has exported. PostgreSQL creates a slot
+// only after the open transactions have ended, and their rows were invisible to the first search. If there are
+// such rows, or the search fails, the slot is dropped again, because the next start would stream it without asking.
+func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl.LSN, exported string) error {
+	ctx = context.WithoutCancel(ctx) // a shutdown must not leave the slot behind unchecked
+	filled, err := pgsession.Query(ctx, s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) ([]dbstate.Name, error) {
+		if err := replication.BeginReading(ctx, conn, exported); err != nil {
+			return nil, err
+		}
+		return f.findFilled(ctx, conn)
+	})
+	if err == nil {
+		err = progress.RequireSnapshotMode(filled)
+	}
+	if err == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	return errors.Join(err, slotguard.Drop(ctx, s.sql, s.cfg.Slot, slotguard.JustCreatedAt(at)))
+}
