@@ -24,8 +24,8 @@ type filter struct {
 	// outboxOf maps each partition to its outbox. Polling reads a partition's rows through the outbox, but the slot
 	// has them under the partition's OID if they were written without publish_via_partition_root.
 	outboxOf map[uint32]uint32
-	// replayed has the tables of which the stream has sent a row from before their positions started again. That row may
-	// be a duplicate, so the later ones must follow it, or its key would end on an old event.
+	// replayed has the tables of which the stream has sent a row that may be older than a polled one: a row from before the
+	// positions started again, or one that the first start did not find. The later rows must follow it, or its key would end on an old event.
 	replayed map[uint32]bool
 
 	rel *schema.Relation // of the last row
@@ -86,7 +86,7 @@ func (f *filter) drops(table uint32, position int64, commit pglogrepl.LSN) bool 
 		return false
 	}
 	polled := f.polled(table, position, commit)
-	if !polled && commit < row.State.Renumbered {
+	if !polled && (commit < row.State.Renumbered || (row.State.FirstStart && commit < row.State.Swept)) {
 		f.replayed[row.OID] = true
 	}
 	return polled
@@ -101,6 +101,9 @@ func (f *filter) polled(table uint32, position int64, commit pglogrepl.LSN) bool
 	row := f.rowOf(table)
 	if row == nil || commit >= row.FilterUntil || position < 1 { // later, positions may have been reused
 		return false
+	}
+	if row.State.FirstStart { // a row that is gone was deleted by its writer, because it is too young to be pruned
+		return row.Covers(position) && position > row.State.Forgotten
 	}
 	// The cursor no longer covers a row that was pruned. But whoever drops a table may also have emptied it before polling had read it.
 	return row.Covers(position) || !row.Dropped && commit < row.State.Swept && position <= row.Done

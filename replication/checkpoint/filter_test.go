@@ -126,3 +126,24 @@ func TestFilterSendsEverythingAfterARowOfAnEarlierNumbering(t *testing.T) {
 		t.Error("the old row or its polled successor is dropped")
 	}
 }
+
+// At the first start, a row that polling did not find was deleted by its writer. Its key must not end on it.
+func TestFilterOfAFirstStartSendsADeletedRowAndItsSuccessors(t *testing.T) {
+	const (
+		table, deleted     = 16400, 3
+		searched, switched = pglogrepl.LSN(80), pglogrepl.LSN(100)
+	)
+	for _, firstStart := range []bool{true, false} {
+		row := progress.Row{OID: table, FilterUntil: switched}
+		row.State.Swept, row.State.FirstStart = searched, firstStart
+		row.Done, row.Skipped = 5, cursor.Ranges{{Lo: deleted, Hi: deleted}}
+		var f filter
+		f.load([]progress.Row{row}, "7001")
+		if !f.drops(table, deleted-1, searched-3) {
+			t.Errorf("first start %t: a polled row is sent again", firstStart)
+		}
+		if f.drops(table, deleted, searched-2) == firstStart || f.drops(table, deleted+1, searched-1) == firstStart {
+			t.Errorf("first start %t: only a first start sends the missing row and its polled successor", firstStart)
+		}
+	}
+}

@@ -39,6 +39,8 @@ type Config struct {
 	Publication string
 	// Routable returns why the relay's options do not fit a table, or nil. It may be nil.
 	Routable func(*schema.Relation) error
+	// UntilSlot means that polling only precedes a stream.
+	UntilSlot bool
 }
 
 const (

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/fnv"
@@ -9,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // Signal is a message between the relays of one slot or progress row.
@@ -36,7 +38,8 @@ type Signals struct {
 
 // Signals does not connect. The caller must Close the result.
 func (s *Settings) Signals() *Signals {
-	return &Signals{dial: s.Polling.Dial, scope: s.Polling.Progress.String() + " " + s.Polling.Name}
+	table := cmp.Or(s.Polling.Progress, progress.DefaultProgress) // a relay keeps its locks when it gives up the table
+	return &Signals{dial: s.Polling.Dial, scope: table.String() + " " + s.Polling.Name}
 }
 
 func (s *Signals) key(signal Signal) int64 {
