@@ -97,7 +97,8 @@ type Reporter interface {
 	SlotCreated(slot string, lsn pglogrepl.LSN, rows int64)
 	// WaitingForSlot: another process reads the slot. Called at each look.
 	WaitingForSlot(slot string, pid int32, application string)
-	// WaitingForTransaction: the slot's creation waits for a running transaction.
+	// WaitingForTransaction: the slot's creation waits for a running transaction. A prepared one has
+	// the pid 0, and its global id in place of the application.
 	WaitingForTransaction(pid int32, application, state string, age time.Duration)
 	// SnapshotBegins: the rows that the tables hold are relayed before the stream,
 	// which goes on from lsn. again tells that the slot is older than the snapshot:
