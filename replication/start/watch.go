@@ -161,9 +161,3 @@ func newRows(d Decision) error {
 	}
 	return errors.Join(errs...)
 }
-
-// SynchronousTrap reports that commits would wait for this relay: its walsender is
-// one of those that synchronous_standby_names names.
-func (f *Facts) SynchronousTrap(application string) bool {
-	return visibility.Standbys(f.Settings["synchronous_standby_names"]).Include(application)
-}

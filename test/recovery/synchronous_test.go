@@ -49,6 +49,7 @@ func TestRelayIsNeverTheSynchronousStandby(t *testing.T) {
 	r.AwaitWrites()
 	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
 	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal, "by name")
+	r.Relay("-setup").MustEnd(t, exitRetry, standbyRefusal)
 
 	r.setStandbys(standbyName)
 	r.relay.AwaitReady(t)
@@ -90,6 +91,7 @@ func TestRecoveryKeepsPollingWhileTheRelayWouldBeTheSynchronousStandby(t *testin
 	if deployment.Query[bool](r.Deployment, `SELECT EXISTS (SELECT FROM pg_replication_slots)`) {
 		t.Error("the relay has created a slot that it may not read")
 	}
+	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal)
 
 	r.setStandbys(standbyName)
 	r.awaitLog(started.N, "slot recovery complete")

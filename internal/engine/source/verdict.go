@@ -50,6 +50,8 @@ const (
 	AboutPublication Subject = "publication"
 	AboutSlot        Subject = "slot"
 	AboutTable       Subject = "table"
+
+	AboutSynchronousStandbys Subject = "synchronous_standby_names"
 )
 
 // Effect is what a problem does to the relay. Only Blocks stops a start; the others are tolerated.
