@@ -23,7 +23,14 @@ func TestIncidentMessages(t *testing.T) {
 	bySetup := report.Failure("postgresql.table", procedure.Problem(), 2)
 	bySetup.Repair, bySetup.Setup = "outbox-relay -setup", &repair.Setup{}
 
+	choice := &repair.Procedure{
+		Cause:        errors.New("the table has rows"),
+		Alternatives: []repair.Step{repair.Do("Send them"), repair.Do("Or skip them")},
+		Link:         "docs/setup.md",
+	}
+
 	for name, finding := range map[string]report.Finding{
+		"only-a-choice":     report.Failure("postgresql.table", choice.Problem(), 2),
 		"extended-message":  extended,
 		"repaired-by-setup": bySetup,
 		"without-repair":    report.Failure("postgresql.table", procedure, 2),
