@@ -84,7 +84,8 @@ func TestRecordsEqualWhatTheRelaySends(t *testing.T) {
 			"color:envelope,price:envelope,tags:envelope,absent:header,empty:header,ratio:envelope,part:partition",
 	}
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"shop.Order"})
-	config := outboxrelay.Config{DatabaseURL: db.DSN, Brokers: []string{brokers}, Options: embedded.With(options, "slot.name", db.Name)}
+	config := outboxrelay.Config{DatabaseURL: db.DSN, Brokers: []string{brokers}, Options: embedded.With(options, "slot.name", db.Name, "slot.recover", "false")}
+	must(t, outboxrelay.Setup(t.Context(), config, ""))
 	embedded.Start(t, config).AwaitReady(t)
 
 	tx := begin(t, db)

@@ -22,11 +22,30 @@ const leaveExistingRows = "-snapshot.mode=no_data"
 
 // followChangelog takes the steps that the current -check asks for before the relay starts.
 func (s *script) followChangelog() {
-	output, _ := s.run("", slices.Concat([]string{"outbox-relay"}, s.args, []string{"-check"})...)
+	output := s.checkOutput()
 	s.chooseSnapshotMode(output)
-	if strings.Contains(output, unrecordedRefusal) {
-		s.setupAs(cmp.Or(s.admin, "postgres"))
+	if !strings.Contains(output, unrecordedRefusal) {
+		return
 	}
+	s.setupAs(cmp.Or(s.admin, "postgres"))
+	for s.repairRecord(s.checkOutput()) { // the setup may have stopped at another problem
+	}
+}
+
+// repairForUpgrade follows the changelog, returns to the release's programs, and reports whether it has executed a repair.
+func (s *script) repairForUpgrade() bool {
+	released := s.bin
+	s.useCurrentPrograms()
+	s.followChangelog()
+	s.bin = released
+	s.env[0] = s.path()
+	s.printed.WriteString("the release runs again\n")
+	return s.recordRepairs > 0
+}
+
+func (s *script) checkOutput() string {
+	output, _ := s.run("", slices.Concat([]string{"outbox-relay"}, s.args, []string{"-check"})...)
+	return output
 }
 
 // repairRecord executes the SQL that -setup leaves to the operator of a relay that cannot record its slot, and reports whether it has.

@@ -97,6 +97,9 @@ func (d deployment) compare(t *testing.T, server *pgserver.Server) {
 		}
 		t.Logf("the release delivers %q, prunes %q, and logs in as %q", released.records, released.pruned, released.logins)
 		want := released.repeated()
+		if len(released.records) < len(s.tables) && s.repairForUpgrade() {
+			released.repaired = true
+		}
 		if released.repaired { // the current programs meet the repaired database, so the release must be observed on that too
 			want = s.operate(nil).repeated()
 		}

@@ -50,7 +50,7 @@ func TestStuckTopics(t *testing.T) {
 	}
 }
 
-func TestStandbyWithoutKafka(t *testing.T) {
+func TestStandbyThatCannotTakeOver(t *testing.T) {
 	tab := browser.Open(t)
 	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
 	d.Relay().AwaitSlot(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(m)) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(kafkatest.WithShared(pgtest.WithShared(m)))) }
 
 const outbox = `CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text NOT NULL, payload jsonb)`
 
@@ -30,7 +30,9 @@ func TestWatchingARelay(t *testing.T) {
 	db := pgtest.CreateDB(t, server)
 	db.Exec(t, outbox)
 	bootstrap, cluster := kafkatest.NewFake(t, 1, []string{"outbox.event.Order"})
-	p := proctest.Launch(t, procs.Config{Args: []string{"-database.url", db.DSN, "-slot.name", "watched", "-bootstrap.servers", bootstrap}}).Listening(t)
+	options := []string{"-database.url", db.DSN, "-slot.name", "watched", "-bootstrap.servers", bootstrap, "-slot.recover=false"}
+	proctest.SetUp(t, options...)
+	p := proctest.Launch(t, procs.Config{Args: options}).Listening(t)
 
 	tab.Set(t, browser.Light)
 	tab.Go(t, "http://"+p.Addr)

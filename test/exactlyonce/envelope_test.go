@@ -72,7 +72,7 @@ func TestReceiptsOfThePreviousReleaseSuppressDuplicates(t *testing.T) {
 					previous := release.Relay(t, version)
 					r := newRig(t, setup{manual: true, mode: mode})
 					r.args = append(r.args, args...)
-					old := proctest.Launch(t, procs.Config{Path: previous, Args: r.args}).Streaming(t)
+					old := proctest.Launch(t, procs.Config{Path: previous, Args: append(r.args, "-slot.create")}).Streaming(t)
 					old.Await(t, 0, acquiredMessage)
 					r.crashAfterCommit(t, old, 20)
 

@@ -72,7 +72,7 @@ func TestPostgresCrashesAndSlotIsRecreated(t *testing.T) {
 	p.Stop(t)
 
 	r.dropSlot(t)
-	p = r.start(t, "-slot.create")
+	p = r.start(t, "-slot.create", "-snapshot.mode", "no_data")
 	r.insert(t, 20)
 	r.requireExactlyOnce(t, p)
 }

@@ -21,7 +21,7 @@ func TestIdenticalEventInRecreatedTableIsSent(t *testing.T) {
 			if tt.before == replication {
 				r.enableRecovery(t)
 			}
-			p := r.start(t)
+			p := r.start(t, "-slot.create")
 			r.insertNamed(t, "locked", "open")
 			r.requireNamed(t, "locked", "open")
 			r.awaitDone(t, 2)

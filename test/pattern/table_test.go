@@ -12,6 +12,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
@@ -29,6 +30,7 @@ func newTable(t *testing.T, ddl string) *table {
 	tb := &table{db: pgtest.NewDB(t)}
 	tb.conn = tb.db.Connect(t)
 	tb.db.Exec(t, ddl)
+	tb.db.Exec(t, slotrow.SQL(tb.db.Name))
 	tb.brokers, _ = kafkatest.NewFake(t, partitions, []string{service.Topic})
 	tb.seen = newJudge(t, tb.brokers, service.Topic)
 	return tb

@@ -100,6 +100,19 @@ func (d *deployment) relay(t *testing.T, version programs, args ...string) *proc
 	return proctest.Launch(t, procs.Config{Path: version.relay, Args: append(common, args...)})
 }
 
+// setUpStreaming runs the setup without slot recovery, so that the first start streams at once.
+func (d *deployment) setUpStreaming(t *testing.T, version programs) {
+	t.Helper()
+	d.relay(t, version, "-setup", "-slot.recover=false").MustEnd(t, 0)
+}
+
+// takeSetupStep follows the changelog for a deployment that has never run the setup.
+func (d *deployment) takeSetupStep(t *testing.T, args ...string) {
+	t.Helper()
+	d.relay(t, current(t), append(args, "-check")...).MustEnd(t, exitConfiguration, "cannot record the position", "-setup")
+	d.relay(t, current(t), append(args, "-setup")...).MustEnd(t, 0)
+}
+
 func (d *deployment) setUpPolling(t *testing.T, version programs) {
 	t.Helper()
 	if err := procs.SetUpPolling(t.Context(), version.relay, d.DSN, d.slot); err != nil {

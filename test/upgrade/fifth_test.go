@@ -113,6 +113,7 @@ func TestVersionsHandOverToEachOther(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		d.setUpStreaming(t, leading)
 		leader := d.relay(t, leading, fmt.Sprintf("-bootstrap.servers=127.0.0.1:%d", closed[0])).Streaming(t)
 		d.relay(t, waiting)
 		d.writeEvents(t)

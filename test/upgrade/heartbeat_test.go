@@ -39,6 +39,8 @@ func TestOnlyTheLeaderSendsHeartbeats(t *testing.T) {
 			d.Exec(t, `CREATE TABLE beat (sender text CHECK (sender = 'leader'))`)
 			if mode == "-mode=polling" {
 				d.setUpPolling(t, next)
+			} else {
+				d.setUpStreaming(t, next)
 			}
 			leader := d.relay(t, next, heartbeatArgs(mode, `-transforms.after=[{"type": "InsertHeader", "header": "h", "value.literal": "x"}]`)...).Streaming(t)
 			standby := d.relay(t, next, heartbeatArgs(mode, "-heartbeat.action.query=INSERT INTO beat VALUES ('standby')")...).Listening(t)
@@ -67,6 +69,7 @@ func TestAvroHeartbeatsRegisterTheirSchema(t *testing.T) {
 	t.Parallel()
 	d, registry := newDeployment(t), srfake.New()
 	t.Cleanup(registry.Close)
+	d.setUpStreaming(t, current(t))
 	d.relay(t, current(t), heartbeatArgs("-heartbeat.action.query=", "-value.converter=avro", "-value.converter.schema.registry.url", registry.URL())...)
 	record := kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(2), heartbeatTopic)[1]
 	registered, found := registry.GetSchema(heartbeatTopic+"-value", 1)
@@ -79,6 +82,7 @@ func TestAvroHeartbeatsRegisterTheirSchema(t *testing.T) {
 func TestFailingHeartbeatsDoNotDelayEvents(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	relay := d.relay(t, current(t), heartbeatArgs("-heartbeat.topic=missing")...).Streaming(t)
 	awaitResponse(t, relay, "/metrics", `heartbeat_action_failures_total\S* [1-9]`)
 	d.writeEvents(t)

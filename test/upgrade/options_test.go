@@ -1,6 +1,10 @@
 package upgrade_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
+)
 
 func TestSlotDropOnStop(t *testing.T) {
 	t.Parallel()
@@ -21,6 +25,7 @@ func TestUnlistedTableModes(t *testing.T) {
 	t.Parallel()
 	d, next := newDeployment(t), current(t)
 	d.Exec(t, `CREATE TABLE other (LIKE outbox); CREATE PUBLICATION outbox_relay FOR TABLE outbox, other`)
+	d.Exec(t, slotrow.SQL(d.slot))
 	relay := d.relay(t, next, "-slot.create", "-table.unnamed.handling.mode=fail").Streaming(t)
 	d.Exec(t, `INSERT INTO other VALUES (gen_random_uuid(), 'order', 'k', 'Placed', '{}')`)
 	relay.MustEnd(t, exitConfiguration, "public.other")

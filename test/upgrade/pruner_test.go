@@ -20,6 +20,7 @@ func TestUpgradeKeepsPrunerProof(t *testing.T) {
 			d.pruner(t, old, "-once", "-retention=1h").MustEnd(t, 0)
 			d.writeEvents(t)
 		}
+		d.takeSetupStep(t, "-slot.recover=false") // with slot recovery, the pruner would keep the newest row
 		d.stop(t, relay)
 		d.writeEvents(t)
 		d.relay(t, next).Streaming(t)

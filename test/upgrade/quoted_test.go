@@ -23,6 +23,7 @@ func TestUpgradeKeepsAPublicationNamedWithQuotes(t *testing.T) {
 	}
 	d.stop(t, launch(old.relay, "-bootstrap.servers", d.bootstrap).Streaming(t))
 	d.writeEvents(t)
+	launch(next.relay, "-bootstrap.servers", d.bootstrap, "-setup").MustEnd(t, 0)
 	launch(next.relay, "-bootstrap.servers", d.bootstrap).Streaming(t)
 	launch(next.pruner, "-once").MustEnd(t, 0)
 	d.requireDeliveredOnce(t)

@@ -19,6 +19,7 @@ var retryTimeoutArgs = []string{
 func TestRetryTimeoutExitsDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	relay := d.relay(t, current(t), retryTimeoutArgs...).Streaming(t)
 	d.brokerDown.Store(true)
 	d.writeEvents(t)
@@ -31,6 +32,7 @@ func TestRetryTimeoutExitsDuringAnOutage(t *testing.T) {
 func TestRetryTimeoutDeadLettersWhatABrokerKeepsRejecting(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	var rejecting atomic.Bool
 	rejecting.Store(true)
 	d.rejectEvents(&rejecting)
@@ -52,6 +54,7 @@ func TestRetryTimeoutDeadLettersWhatABrokerKeepsRejecting(t *testing.T) {
 func TestRetryTimeoutCoversTopicLookups(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	relay := d.relay(t, current(t), append([]string{"-route.topic.replacement=missing"}, retryTimeoutArgs...)...).Streaming(t)
 	d.Exec(t, `INSERT INTO outbox VALUES (gen_random_uuid(), 'order', 'k', 'Placed', '{}')`)
 	kafkatest.Read(t, []string{d.bootstrap}, kafkatest.Count(1), deadLetterTopic)
@@ -62,6 +65,7 @@ func TestRetryTimeoutCoversTopicLookups(t *testing.T) {
 func TestRetryTimeoutExitsUnderExactlyOnce(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	var rejecting atomic.Bool
 	rejecting.Store(true)
 	d.rejectEvents(&rejecting)

@@ -27,7 +27,7 @@ func (d *deployment) runAndPrune(t *testing.T, version programs, args ...string)
 func TestRollbackToThePreviousReleaseAndUpgradeAgain(t *testing.T) {
 	t.Parallel()
 	for option, setUp := range map[string]func(*deployment, *testing.T, programs){
-		"-mode=replication": func(*deployment, *testing.T, programs) {},
+		"-mode=replication": (*deployment).setUpStreaming,
 		"-mode=polling":     (*deployment).setUpPolling,
 		"-slot.recover":     (*deployment).setUpRecovery,
 	} {

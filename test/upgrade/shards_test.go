@@ -134,7 +134,7 @@ func (d *deployment) migrate(t *testing.T) {
 func TestShardSlotsStopEveryProgram(t *testing.T) {
 	t.Parallel()
 	d, next := newDeployment(t), current(t)
-	d.createPrunerState(t)
+	d.setUpStreaming(t, next)
 	d.stop(t, d.relay(t, next).Streaming(t))
 	d.Exec(t, `SELECT pg_copy_logical_replication_slot($1, $2)`, d.slot, d.slot+shardSuffix(1))
 	d.writeEvents(t)

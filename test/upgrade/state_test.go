@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/release"
@@ -12,6 +13,9 @@ func upgradeUnderLoad(t *testing.T, d *deployment, old programs, args ...string)
 	next := current(t)
 	relay := d.relay(t, old, args...).Streaming(t)
 	writers := d.startWriters(t)
+	if !slices.Contains(args, "-mode=polling") {
+		d.takeSetupStep(t, args...)
+	}
 	d.relay(t, next, append(args, "-check")...).MustEnd(t, 0)
 	d.stop(t, relay)
 	writers.awaitMore(t)
@@ -23,10 +27,28 @@ func upgradeUnderLoad(t *testing.T, d *deployment, old programs, args ...string)
 
 func TestUpgradeKeepsSlot(t *testing.T) {
 	t.Parallel()
-	// The rollback test covers the upgrade from the newest release.
 	forEachReleaseBetween(t, release.First, release.Fourth, func(t *testing.T, version release.Version) {
 		upgradeUnderLoad(t, newDeployment(t), released(t, version))
 	})
+}
+
+// The previous release ran without a setup. It also has to run on what the changelog's step creates.
+func TestPreviousReleaseWithoutSetupIsUpgradedAndRestored(t *testing.T) {
+	t.Parallel()
+	d, previous, next := newDeployment(t), released(t, release.Previous), current(t)
+	relay := d.relay(t, previous).Streaming(t)
+	writers := d.startWriters(t)
+	d.takeSetupStep(t)
+	d.relay(t, next, "-check").MustEnd(t, 0)
+	for _, version := range []programs{next, previous, next} {
+		d.stop(t, relay)
+		writers.awaitMore(t)
+		relay = d.relay(t, version).Streaming(t)
+		relay.AwaitReady(t)
+		writers.awaitMore(t)
+	}
+	writers.stop()
+	d.requireDeliveredOnce(t)
 }
 
 func TestUpgradeKeepsPollingProgress(t *testing.T) {
@@ -35,6 +57,10 @@ func TestUpgradeKeepsPollingProgress(t *testing.T) {
 	forEachReleaseBetween(t, release.Second, release.Fourth, func(t *testing.T, version release.Version) {
 		d, old := newDeployment(t), released(t, version)
 		d.setUpPolling(t, old)
+		relay := d.relay(t, old, "-mode=polling").Streaming(t)
+		d.writeEvents(t)
+		d.awaitTrue(t, `EXISTS (SELECT FROM outbox_relay WHERE NOT fresh)`) // its first start is over
+		d.stop(t, relay)
 		upgradeUnderLoad(t, d, old, "-mode=polling")
 	})
 }
@@ -83,6 +109,7 @@ func TestUpgradeFinishesInterruptedSnapshot(t *testing.T) {
 		writers.awaitMore(t)
 
 		d.brokerDown.Store(false)
+		d.takeSetupStep(t, "-snapshot.mode=initial", versionOrder)
 		d.relay(t, next, "-snapshot.mode=initial", "-snapshot.order.by=(payload->>'version')::bigint").Streaming(t)
 		writers.awaitMore(t)
 		writers.stop()

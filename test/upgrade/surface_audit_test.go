@@ -10,6 +10,7 @@ import (
 func TestReleasedAuditFields(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
+	d.setUpStreaming(t, current(t))
 	d.relay(t, current(t)).Streaming(t)
 	d.writeEvents(t)
 	d.requireDelivered(t)

@@ -19,22 +19,26 @@ import (
 // httpScenarios bring a program into a state and return it. /status omits the fields that do not apply to its state.
 var httpScenarios = map[string]func(*testing.T, *deployment, programs) *proctest.Relay{
 	"streaming": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
+		d.setUpStreaming(t, version)
 		relay := d.relay(t, version, "-web.pprof").Streaming(t)
 		d.writeEvents(t)
 		return relay
 	},
 	"outage": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
+		d.setUpStreaming(t, version)
 		d.brokerDown.Store(true)
 		relay := d.relay(t, version).Streaming(t)
 		d.writeEvents(t)
 		return relay
 	},
 	"snapshot": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
+		d.setUpStreaming(t, version)
 		d.brokerDown.Store(true)
 		d.writeEvents(t)
 		return d.relay(t, version, "-snapshot.mode=initial").Listening(t)
 	},
 	"standby": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
+		d.setUpStreaming(t, version)
 		d.relay(t, version).Streaming(t)
 		return d.relay(t, version).Listening(t)
 	},
@@ -53,7 +57,7 @@ var httpScenarios = map[string]func(*testing.T, *deployment, programs) *proctest
 		return relay
 	},
 	"pruner": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
-		d.createPrunerState(t)
+		d.setUpStreaming(t, version)
 		d.relay(t, version).Streaming(t)
 		pruner := d.pruner(t, version, "-web.pprof")
 		pruner.Addr, _ = procs.LineField(pruner.Await(t, 0, "outbox-pruner started").Text, "listen")
