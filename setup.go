@@ -2,6 +2,7 @@ package outboxrelay
 
 import (
 	"context"
+	"errors"
 
 	"github.com/rs/zerolog"
 
@@ -19,7 +20,10 @@ import (
 // adminURL is the connection string of an administrator. If it is empty, Setup uses [Config.DatabaseURL].
 //
 // Every replica of a service may call Setup at the same time, also while relays and pruners are running.
-// An error that matches neither [ErrConfig] nor [ErrIntervention] may be transient, such as a lock timeout.
+// An error that matches neither [ErrConfig] nor [ErrIntervention] may be transient, such as a lock timeout
+// or a rejected login. Unlike the command, Setup does not take a rejected password for a wrong option.
+//
+// A database that was set up earlier usually still works after an error, so keep serving requests, and run the relay.
 func Setup(ctx context.Context, config Config, adminURL string) error {
 	values, err := config.values()
 	if err != nil {
@@ -30,6 +34,9 @@ func Setup(ctx context.Context, config Config, adminURL string) error {
 		return classify(daemon.Configuration(err))
 	}
 	_, err = setup.Run(ctx, parsed, setupLog{config.host().Log})
+	if errors.As(err, new(*setup.RejectedLoginError)) {
+		return err
+	}
 	return classify(err)
 }
 

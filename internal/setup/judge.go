@@ -119,12 +119,12 @@ func (j *setupJudge) tryLogin(ctx context.Context, program string, database *pos
 		return false, nil
 	}
 	if pgsession.RoleBehindPooler(role.Name, err) != "" {
-		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w", program, err))
+		return false, rejectedLogin("the %s cannot log in: %w", program, err)
 	}
 	if wrongPassword {
-		return false, daemon.Configuration(fmt.Errorf("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
+		return false, rejectedLogin("the %s cannot log in: %w; the setup does not change the password of an existing role. "+
 			"A role spans all databases of the server, so if another service uses this one, configure a new role name, which the setup creates. "+
-			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, pgsession.Quote(role.Name)))
+			`Otherwise correct the configured password, or set it in psql with \password %s`, program, rejection, pgsession.Quote(role.Name))
 	}
 	if pgsession.RejectedByPooler(err) {
 		j.report.Warning("the " + program + " cannot log in, and the setup does not configure the pooler: " + err.Error())

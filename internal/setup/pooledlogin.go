@@ -2,13 +2,11 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/postgres"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
-	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
 
@@ -26,5 +24,5 @@ func checkPooledLogin(ctx context.Context, login string, database *postgres.Data
 	case pgsession.RoleBehindPooler(login, err) == "", sqlstate.Is(err, invalidPassword) && !database.OptionsGivePassword():
 		return nil
 	}
-	return daemon.Configuration(fmt.Errorf("the relay cannot log in: %w", err))
+	return rejectedLogin("the relay cannot log in: %w", err)
 }
