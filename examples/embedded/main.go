@@ -37,9 +37,6 @@ func main() {
 
 // run serves POST /orders/ID and the relay's status page, until ctx is done or the server fails. Every replica runs all of it.
 func run(ctx context.Context, config outboxrelay.Config, adminURL, address string) error {
-	if err := outboxrelay.Setup(ctx, config, adminURL); err != nil {
-		return err
-	}
 	pool, err := pgxpool.New(ctx, config.DatabaseURL)
 	if err != nil {
 		return err
@@ -54,7 +51,7 @@ func run(ctx context.Context, config outboxrelay.Config, adminURL, address strin
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		runOutbox(ctx, config, mux) // orders are accepted even if the relay stops, because their events wait in the outbox
+		runOutbox(ctx, config, adminURL, mux) // orders are accepted even if the setup or the relay fails: their events wait in the outbox
 		return nil
 	})
 	group.Go(func() error {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,15 +55,15 @@ type service struct {
 }
 
 // startService runs the example with further options, and requires a clean shutdown when the test ends.
-func startService(t *testing.T, options map[string]string) *service {
+func startService(t *testing.T, db *pgtest.DB, adminURL string, options map[string]string) *service {
 	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
 	ports, err := freeport.Pick(1)
 	must(t, err)
-	s := &service{t: t, db: pgtest.NewDB(t), brokers: brokers, address: fmt.Sprint("127.0.0.1:", ports[0])}
+	s := &service{t: t, db: db, brokers: brokers, address: fmt.Sprint("127.0.0.1:", ports[0])}
 	config := outboxrelay.Config{DatabaseURL: s.db.DSN, Brokers: []string{brokers}, Options: maps.Clone(relayOptions)}
 	maps.Copy(config.Options, options)
 	done := make(chan error, 1)
-	go func() { done <- run(t.Context(), config, "", s.address) }()
+	go func() { done <- run(t.Context(), config, adminURL, s.address) }()
 	t.Cleanup(func() { must(t, <-done) })
 	return s
 }
@@ -92,7 +93,7 @@ func (s *service) order(id string) {
 const unsendableEvent = `INSERT INTO outbox (aggregatetype, aggregateid, type, payload) VALUES ('no topic', '1', 'Placed', '{}')`
 
 func TestOrderReachesKafkaAfterAnUnsendableEvent(t *testing.T) {
-	s := startService(t, nil)
+	s := startService(t, pgtest.NewDB(t), "", nil)
 	s.await(`^ok`)
 	s.db.Exec(t, unsendableEvent)
 	s.order("42")
@@ -103,9 +104,27 @@ func TestOrderReachesKafkaAfterAnUnsendableEvent(t *testing.T) {
 }
 
 func TestOrdersAreAcceptedAfterTheRelayHasStopped(t *testing.T) {
-	s := startService(t, map[string]string{"errors.tolerance": "none", "errors.deadletterqueue.topic.name": ""})
+	s := startService(t, pgtest.NewDB(t), "", map[string]string{"errors.tolerance": "none", "errors.deadletterqueue.topic.name": ""})
 	s.await(`^ok`)
 	s.db.Exec(t, unsendableEvent)
 	s.await(`\(ended\).*INVALID_TOPIC`)
+	s.order("42")
+}
+
+func TestOrderReachesKafkaAfterAFailedSetup(t *testing.T) {
+	db := pgtest.NewDB(t)
+	options := map[string]string{"slot.name": db.Name}
+	maps.Copy(options, relayOptions)
+	must(t, outboxrelay.Setup(t.Context(), outboxrelay.Config{DatabaseURL: db.DSN, Options: options}, ""))
+
+	s := startService(t, db, strings.Replace(db.DSN, "//postgres", "//former_administrator", 1), options)
+	s.await(`^ok`)
+	s.order("42")
+	kafkatest.Read(t, []string{s.brokers}, kafkatest.Count(1), "outbox.event.order")
+}
+
+func TestOrdersAreAcceptedWithOptionsThatCannotWork(t *testing.T) {
+	s := startService(t, newDatabase(t), "", map[string]string{"table.field.event.key": "renamed"})
+	s.await(`\(ended\)`)
 	s.order("42")
 }

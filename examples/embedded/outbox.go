@@ -12,8 +12,8 @@ import (
 	outboxrelay "github.com/outbox-relay/outbox-relay"
 )
 
-// runOutbox runs the relay and the pruner until ctx is done, or until both need an operator.
-func runOutbox(ctx context.Context, config outboxrelay.Config, mux *http.ServeMux) {
+// runOutbox runs the setup, the relay and the pruner until ctx is done, or until they need an operator.
+func runOutbox(ctx context.Context, config outboxrelay.Config, adminURL string, mux *http.ServeMux) {
 	var current atomic.Pointer[outboxrelay.Relay]
 	mux.HandleFunc("/outbox/", func(w http.ResponseWriter, r *http.Request) { // status page, metrics and probes
 		if relay := current.Load(); relay != nil {
@@ -22,9 +22,10 @@ func runOutbox(ctx context.Context, config outboxrelay.Config, mux *http.ServeMu
 			http.Error(w, "the relay has not started", http.StatusServiceUnavailable)
 		}
 	})
+	setUp := func() error { return outboxrelay.Setup(ctx, config, adminURL) }
 	var running sync.WaitGroup
 	running.Go(func() {
-		keepRunning(ctx, "relay", func() error {
+		keepRunning(ctx, "relay", setUp, func() error {
 			relay, err := outboxrelay.New(config)
 			if err != nil {
 				return err
@@ -34,7 +35,7 @@ func runOutbox(ctx context.Context, config outboxrelay.Config, mux *http.ServeMu
 		})
 	})
 	running.Go(func() {
-		keepRunning(ctx, "pruner", func() error {
+		keepRunning(ctx, "pruner", setUp, func() error {
 			pruner, err := outboxrelay.NewPruner(config)
 			if err != nil {
 				return err
@@ -45,11 +46,20 @@ func runOutbox(ctx context.Context, config outboxrelay.Config, mux *http.ServeMu
 	running.Wait()
 }
 
-// keepRunning calls run again after an error that may be transient.
-func keepRunning(ctx context.Context, name string, run func() error) {
-	for err := run(); err != nil; err = run() {
+// keepRunning calls setUp and run, and repeats both after an error that may be transient.
+func keepRunning(ctx context.Context, name string, setUp, run func() error) {
+	for {
+		setupErr := setUp()
+		if setupErr != nil { // run all the same, because an earlier setup has usually prepared the database
+			slog.Error("the outbox's setup has failed", "part", name, "error", setupErr)
+		}
+		err := run()
+		if err == nil {
+			return
+		}
 		slog.Error("a part of the outbox has stopped", "part", name, "error", err)
-		if errors.Is(err, outboxrelay.ErrConfig) || errors.Is(err, outboxrelay.ErrIntervention) {
+		setupMayHelp := setupErr != nil && !errors.Is(setupErr, outboxrelay.ErrConfig)
+		if errors.Is(err, outboxrelay.ErrIntervention) || (errors.Is(err, outboxrelay.ErrConfig) && !setupMayHelp) {
 			return
 		}
 		select {

@@ -65,6 +65,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func TestGuideShowsTheExamplesRunOutbox(t *testing.T) {
+	const file = "examples/embedded/outbox.go"
+	if _, code, found := strings.Cut(read(t, "../../"+file), "// runOutbox "); !found || !strings.Contains(guideCode(t, ""), code) {
+		t.Errorf("the guide's runOutbox differs from that of %s", file)
+	}
+}
+
 func TestGuideRunsInAFreshModule(t *testing.T) {
 	db := pgtest.NewDB(t)
 	withoutOutbox := pgtest.NewDB(t)

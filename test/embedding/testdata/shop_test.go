@@ -59,16 +59,15 @@ func TestEventReachesKafkaAndIsPruned(t *testing.T) {
 	defer stop()
 	config := newConfig(os.Getenv("SERVICE_URL"), []string{os.Getenv("BROKERS")})
 	config.Options["retention"], config.Options["pruner.interval"] = "0s", "1s"
-	must(t, outboxrelay.Setup(ctx, config, ""))
 
-	// The first relay ends with an error that may be transient, because the server has no TLS. The next one reads the file again.
+	// The first setup and relay end with an error that may be transient, because the server has no TLS. The next ones read the file again.
 	file := filepath.Join(t.TempDir(), "outbox.conf")
 	must(t, os.WriteFile(file, []byte("database.sslmode=require\n"), 0o600))
 	config.Options["config"] = file
 	mux, done := http.NewServeMux(), make(chan struct{})
 	go func() {
 		defer close(done)
-		runOutbox(ctx, config, mux)
+		runOutbox(ctx, config, "", mux)
 	}()
 	awaitReadyz := func(pattern string) {
 		for {
