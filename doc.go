@@ -20,7 +20,7 @@
 //   - [github.com/outbox-relay/outbox-relay/schema/outbox] writes events in the application's transaction.
 //   - [github.com/outbox-relay/outbox-relay/schema/inbox] lets a consumer process each event once.
 //   - [github.com/outbox-relay/outbox-relay/outboxtest] shows a test the records that the relay would send.
-//   - [github.com/outbox-relay/outbox-relay/schema] has the SQL and the column names of the tables.
+//   - [github.com/outbox-relay/outbox-relay/schema] has the column names, and the SQL of the inbox and the counters.
 //
 // All other packages of this module implement or test the relay, and are not meant for applications.
 // The guide is docs/go.md.

@@ -2,8 +2,12 @@ package schema
 
 import _ "embed"
 
-// DDL creates the reference outbox table, public.outbox unless search_path says
+// DDL creates Debezium's minimal outbox table, public.outbox unless search_path says
 // otherwise. Every column name in it is the default of its option.
+//
+// It lacks the columns headers, which an event with headers needs, and position, which
+// slot recovery and polling need. For a new outbox, use the table that outbox-relay -setup
+// and outboxrelay.Setup create. In a test, outboxtest.MigrationSQL returns its SQL.
 //
 //go:embed ddl.sql
 var DDL string

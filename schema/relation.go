@@ -3,7 +3,8 @@
 // the bytes of a Kafka key, header or value. It does no I/O.
 //
 // Applications may use DDL, DDLPartitioned, DDLSequence, DDLInbox, Columns and DefaultColumns.
-// The other names can change in any release.
+// The other names can change in any release. DDL is only Debezium's minimal table:
+// for a new outbox, use the one that outbox-relay -setup creates.
 package schema
 
 import (
@@ -131,7 +132,7 @@ func DefaultColumns() Columns {
 // option is a column name and the option that sets it.
 type option struct{ name, flag string }
 
-// options lists the columns in the order of the reference table.
+// options lists the columns in the order of DDL.
 func (c Columns) options() []option {
 	return []option{
 		{c.ID, "table.field.event.id"},

@@ -24,7 +24,7 @@ var ErrInvalid = errors.New("invalid event")
 type Event struct {
 	// ID identifies the event for good: consumers recognise a repeat by it. Left
 	// empty, Write makes one with NewID. It must suit the type of the column, which is
-	// uuid in the reference table.
+	// uuid in the table that -setup creates.
 	ID string
 
 	// AggregateType is the kind of thing that the event is about. It chooses the

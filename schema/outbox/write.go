@@ -17,7 +17,8 @@
 //
 // [Write] accepts a pgx.Tx, [WriteSQL] a *sql.Tx, and [WriteTx] a transaction of GORM,
 // sqlx or Ent. With sqlc, pass the transaction that you gave to WithTx. None of them
-// accepts a pool. They write to the reference table; [Table] describes any other.
+// accepts a pool. They write to the table that outbox-relay -setup creates, and find it
+// through search_path. [Table] describes any other table, or names its schema.
 //
 // An event that could never be sent (no key, an invalid topic name, too large a payload)
 // is rejected here, while the transaction can still be rolled back. In the relay it
@@ -37,8 +38,8 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 )
 
-// Write writes events to the reference table, in the caller's transaction. They
-// become visible, and are relayed, when it commits. See Table.Write.
+// Write writes events to the first table named outbox in search_path, in the caller's
+// transaction. They become visible, and are relayed, when it commits. See Table.Write.
 func Write(ctx context.Context, tx pgx.Tx, events ...Event) error {
 	return Table{}.Write(ctx, tx, events...)
 }

@@ -111,7 +111,7 @@ func TestDeleteAtOnce(t *testing.T) {
 }
 
 // TestDatabaseErrors are not taken for those of the event, and hide the payload. A table that has a name of its own,
-// though the same, is not taken for the reference table.
+// though the same, is not taken for the default table.
 func TestDatabaseErrors(t *testing.T) {
 	t.Parallel()
 	const rule = `ALTER TABLE outbox ADD CONSTRAINT open CHECK (payload->'secret' IS NULL)`
@@ -136,7 +136,7 @@ func TestDatabaseErrors(t *testing.T) {
 	})
 }
 
-// numbered is the reference table with numbers that are counted.
+// numbered is schema.DDL with numbers that are counted.
 func numbered() (ddl string, table outbox.Table) {
 	return schema.DDL + schema.DDLSequence, outbox.Table{Sequence: "sequence", Counters: "outbox_sequence"}
 }
