@@ -35,18 +35,22 @@ func (d *Deleting) Error() string { return d.reason }
 // Observed reports that a relay has seen such a deletion. Otherwise the evidence is a guess from the statistics.
 func (d *Deleting) Observed() bool { return d.clear != "" }
 
-// Explain adds a consequence, and both remedies.
+// Explain adds a consequence, and the remedies. The relay cannot tell one observed deletion from a writer that deletes
+// every row. Only that writer should give up slot recovery, so its options are behind the link.
 func (d *Deleting) Explain(consequence string) error {
 	cause := fmt.Errorf("%w, %s", d, consequence)
-	remedy := fmt.Sprintf("Either make every writer keep its rows, or use %s with %s",
-		repair.Setting("mode", string(Streams)), repair.Setting("slot.recover", "false"))
 	if !d.Observed() {
-		return fmt.Errorf("%w. %s (see %s)", cause, remedy, repair.DeletingWritersGuide)
+		return fmt.Errorf("%w. Either make every writer keep its rows, or use %s with %s (see %s)",
+			cause, repair.Setting("mode", string(Streams)), repair.Setting("slot.recover", "false"), repair.DeletingWritersGuide)
 	}
 	procedure := repair.Procedure{
 		Cause: cause,
-		Steps: []repair.Step{repair.Do(remedy), repair.Run("To remove this stored warning once no writer deletes its rows", d.clear)},
-		Link:  repair.DeletingWritersGuide,
+		Steps: []repair.Step{
+			repair.Do("After a single deletion, such as an erasure, skip this step. " +
+				"If a writer always deletes its rows, make it keep them, or follow the link instead of the next step"),
+			repair.Run("To remove this stored warning once no writer deletes its rows", d.clear),
+		},
+		Link: repair.DeletingWritersGuide,
 	}
 	return procedure.Problem()
 }

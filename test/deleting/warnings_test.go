@@ -69,7 +69,8 @@ func TestDocumentedSetupIsQuiet(t *testing.T) {
 		"after the default setup": func(t *testing.T) *rig {
 			r := setUp(t, true)
 			r.runWithRecovery()
-			requireInOrder(t, r.awaitError("slot recovery would fail"), "-slot.recover=false", "once no writer deletes its rows", "SET doubt = NULL")
+			requireInOrder(t, r.awaitError("slot recovery would fail"), "If a writer always deletes its rows", "follow the link",
+				"once no writer deletes its rows", "SET doubt = NULL", "docs/recovery.md#writers-that-delete-their-rows")
 			return r
 		},
 	} {
