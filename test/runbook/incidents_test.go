@@ -23,7 +23,7 @@ const (
 	resendDeadLetters = relayCommand + " -resend dead-letters -resend.confirm"
 )
 
-// TestIncidentPage executes all of docs/incidents.md and docs/auditing.md in their order.
+// TestIncidentPage executes all of docs/incidents.md and docs/auditing.md in their order, except the section of TestFindPrunedEvent.
 func TestIncidentPage(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"replication", "polling"} {
@@ -32,7 +32,7 @@ func TestIncidentPage(t *testing.T) {
 			page, deadTopic := new(section), kafkatest.UniquePrefix(t)+"dead"
 			for _, s := range append(readPage(t, "../../docs/incidents.md"), readPage(t, "../../docs/auditing.md")...) {
 				for _, b := range s.blocks {
-					if b.language != "text" {
+					if b.language != "text" && s.heading != prunedEvent {
 						b.text = strings.ReplaceAll(b.text, "shop-outbox.dead", deadTopic)
 						page.blocks = append(page.blocks, b)
 					}

@@ -32,18 +32,11 @@ func TestRecipes(t *testing.T) {
 		"Renaming a relay":                  o.renameRelay,
 		"Removing the relay":                o.removeRelay,
 	}
-	local := strings.NewReplacer(
-		"outbox.event.", o.Topic(""),
-		"shop-outbox", o.AggregateType("shop-outbox"),
-		"--replication-factor 3", "--replication-factor 1",
-		"'2s'", "'1min'", // timeouts that a loaded machine can miss
-		"'15s'", "'1min'",
-	)
 	for _, s := range readPage(t, "../../docs/recipes.md") {
-		for _, b := range s.blocks {
-			b.text = local.Replace(b.text)
-			o.pending = append(o.pending, b)
+		if s.heading == newConsumer { // TestAddConsumer deletes records, which would fail the audits of the later recipes
+			continue
 		}
+		o.pending = o.localBlocks(s)
 		if recipe := recipes[s.heading]; recipe != nil {
 			recipe()
 			delete(recipes, s.heading)
@@ -53,6 +46,22 @@ func TestRecipes(t *testing.T) {
 	for heading := range recipes {
 		t.Errorf("the page has no section %q", heading)
 	}
+}
+
+// localBlocks returns a section's blocks with the test's names, for one broker.
+func (o *production) localBlocks(s *section) (blocks []block) {
+	local := strings.NewReplacer(
+		"outbox.event.", o.Topic(""),
+		"shop-outbox", o.AggregateType("shop-outbox"),
+		"--replication-factor 3", "--replication-factor 1",
+		"'2s'", "'1min'", // timeouts that a loaded machine can miss
+		"'15s'", "'1min'",
+	)
+	for _, b := range s.blocks {
+		b.text = local.Replace(b.text)
+		blocks = append(blocks, b)
+	}
+	return blocks
 }
 
 func (o *production) installKafkaTools() {
@@ -66,11 +75,11 @@ func (o *production) installKafkaTools() {
 }
 
 // writeOrderEvents writes numbered events of one order. They bypass the ledger, because the judge does not read their topic.
-func (o *production) writeOrderEvents(aggregateType string, count int) {
+func (o *production) writeOrderEvents(aggregateType string, first, last int) {
 	o.Exec(fmt.Sprintf(`BEGIN; SET LOCAL session_replication_role = replica;
 		INSERT INTO outbox (aggregatetype, aggregateid, type, payload, headers)
 		SELECT '%s', '42', 'Changed', jsonb_build_object('order', '42', 'state', 'v' || n, 'cents', 10), jsonb_build_object('sequence', n)
-		FROM generate_series(1, %d) n; COMMIT`, o.AggregateType(aggregateType), count))
+		FROM generate_series(%d, %d) n; COMMIT`, o.AggregateType(aggregateType), first, last))
 }
 
 func (o *production) addAggregateType() {
@@ -86,7 +95,7 @@ func (o *production) addAggregateType() {
 	}
 	o.pending[0].text = strings.Replace(o.pending[0].text, topic, early, 1)
 	o.next()
-	o.writeOrderEvents("invoice", 1)
+	o.writeOrderEvents("invoice", 1, 1)
 	kafkatest.Read(o.t, []string{cluster.Bootstrap()}, kafkatest.Count(1), topic)
 	if output := o.MustShell(relayCommand + " " + ownTopics); strings.Contains(output, "--alter --topic "+early) {
 		o.t.Errorf("the warning remains after the repair:\n%s", output)
@@ -103,7 +112,7 @@ func (o *production) replayForOneConsumer() {
 	o.Exec(`INSERT INTO inbox (consumer, event_id) VALUES ('shipping', gen_random_uuid());
 		INSERT INTO inbox_position (consumer, aggregatetype, aggregateid, sequence) VALUES ('shipping', 'order', '42', 1)`)
 	kafkatest.Topic(o.t, kafkatest.Shared(o.t), o.Topic("order"), 1)
-	o.writeOrderEvents("order", events)
+	o.writeOrderEvents("order", 1, events)
 	o.bill(db, events)
 	o.Exec(`UPDATE invoices SET cents = -1, state = 'corrupt'`)
 
@@ -118,8 +127,9 @@ func (o *production) replayForOneConsumer() {
 }
 
 // bill runs the consumer until it has read this many events, and commits its offsets.
-func (o *production) bill(db *sql.DB, events int) {
-	client, err := billing.NewClient([]string{kafkatest.Shared(o.t).Bootstrap()}, kgo.ConsumeTopics(o.Topic("order")))
+func (o *production) bill(db *sql.DB, events int, options ...kgo.Opt) {
+	options = append([]kgo.Opt{kgo.ConsumeTopics(o.Topic("order"))}, options...)
+	client, err := billing.NewClient([]string{kafkatest.Shared(o.t).Bootstrap()}, options...)
 	o.must(err)
 	defer client.Close()
 	ctx, stop := context.WithCancel(o.Context())
@@ -183,7 +193,7 @@ func (o *production) startRelays(command string) {
 // requireSwapRejectsDeadLetters runs the script with an open dead letter, and then discards that event.
 func (o *production) requireSwapRejectsDeadLetters(script string) {
 	const invalidType = "not a topic"
-	o.writeOrderEvents(invalidType, 1)
+	o.writeOrderEvents(invalidType, 1, 1)
 	if output, code := o.Shell(script); code == 0 || !strings.Contains(output, "open dead letters") {
 		o.t.Fatalf("exit code %d with an open dead letter:\n%s", code, output)
 	}
