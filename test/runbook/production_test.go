@@ -98,7 +98,6 @@ func localProductionGuide(o *operator, brokers string) (blocks []block) {
 		"kafka-1:9093,kafka-2:9093,kafka-3:9093", brokers,
 		"SASL_SSL", "PLAINTEXT",
 		"\nsasl.", "\n#sasl.",
-		"replication.factor=3", "replication.factor=1",
 		"shop-outbox", o.AggregateType("shop-outbox"), // a unique name
 		":9290", fmt.Sprint(":", ports[0]),
 		":9291", fmt.Sprint(":", ports[1]),
