@@ -53,6 +53,7 @@ func TestMigrationGuide(t *testing.T) {
 				options = m.createSecondSlot(t)
 			}
 			options += " " + cmp.Or(test.advice, "-debezium.compatibility 3.8")
+			m.createProgressTable(t, options)
 			m.runGuide(t, relayCommand+" -check", options+" -web.listen-address 127.0.0.1:0")
 
 			m.runGuide(t, "curl -s -X PUT http://connect:8083/connectors/outbox/stop", "--fail")
@@ -109,6 +110,18 @@ func (m *migration) createSecondSlot(t *testing.T) (options string) {
 	m.db.Exec(t, guideCommand(t, "SELECT pg_create_logical_replication_slot"))
 	m.awaitGuideQuery(t, "SELECT d.confirmed_flush_lsn", true)
 	return guideCommand(t, "-slot.name outbox_relay")
+}
+
+// setupCommand begins each of the guide's commands that run the setup.
+const setupCommand = `OUTBOX_RELAY_SETUP_URL="$ADMIN_URL" outbox-relay `
+
+// createProgressTable follows the step of "Prepare" that runs the setup beside the connector.
+func (m *migration) createProgressTable(t *testing.T, options string) {
+	t.Helper()
+	if m.deleteRows {
+		options += " -slot.recover=false"
+	}
+	m.runGuide(t, setupCommand+takeoverArguments, options)
 }
 
 // runGuide runs the guide's command that starts with a prefix, which must succeed, and returns its output.

@@ -46,6 +46,7 @@ func TestRoundTripTwice(t *testing.T) {
 	r.writeConfig()
 	for round := range 2 {
 		r.awaitEvents()
+		r.createProgressTable(t, "")
 		if report := r.run(guideCommand(t, "outbox-relay -config outbox.conf -check")); strings.Contains(report, takeoverWarning) {
 			t.Fatalf("before migration %d:\n%s", round+1, report)
 		}

@@ -54,6 +54,7 @@ func TestTakeover(t *testing.T) {
 			stopLoad := m.write(t)
 			m.awaitRows(t, phaseRows)
 			m.verifyRecords(t)
+			m.createProgressTable(t, "")
 			m.endDebezium(t, tt.how)
 
 			relay := m.startRelay(t)

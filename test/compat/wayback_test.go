@@ -24,7 +24,7 @@ func TestWayBackFromAPublicationOfItsOwn(t *testing.T) {
 	r.takeOver()
 	r.appendOptions(optionBlocks(t, "migrating-from-debezium.md")[0] + optionBlocks(t, "recovery.md")[0])
 	r.run(`sed -i 's/^publication.name=.*/publication.name=relay_only/' outbox.conf`)
-	r.run(guideCommand(t, "OUTBOX_RELAY_SETUP_URL="))
+	r.run(guideCommand(t, setupCommand+"-config outbox.conf"))
 	r.stopRelay(t, r.leader)
 	r.leader = r.start(procs.RelayPackage, plainRelay, "streaming")
 	var former string

@@ -35,7 +35,7 @@ func TestMigrationOfBothWriters(t *testing.T) {
 
 			r.takeOver()
 			r.appendOptions(c.options)
-			r.run(guideCommand(t, "OUTBOX_RELAY_SETUP_URL="))
+			r.run(guideCommand(t, setupCommand+"-config outbox.conf"))
 			r.run(guideCommand(t, plainRelay+" -check"))
 			r.stopRelay(t, r.leader)
 			r.leader = r.start(procs.RelayPackage, plainRelay, "streaming")
@@ -78,6 +78,7 @@ func optionBlocks(t *testing.T, page string) (blocks []string) {
 // takeOver replaces the connector with a relay that reads its files.
 func (r *roundTrip) takeOver() {
 	r.t.Helper()
+	r.createProgressTable(r.t, "")
 	r.settle()
 	r.runGuide(r.t, "curl -s -X PUT http://connect:8083/connectors/outbox/stop", "--fail")
 	r.awaitGuideQuery(r.t, "SELECT active", false)
@@ -86,12 +87,12 @@ func (r *roundTrip) takeOver() {
 	r.awaitEvents()
 }
 
-// appendOptions prints outbox.conf from the connector's files, and appends options, adapted to one broker and free ports.
+// appendOptions prints outbox.conf from the connector's files, and appends options, adapted to free ports and a topic of its own.
 func (r *roundTrip) appendOptions(options string) {
 	r.t.Helper()
 	deadLetters := r.types[0] + ".dead"
 	kafkatest.Topic(r.t, r.cluster, deadLetters, 1)
-	local := strings.NewReplacer("shop-outbox.dead", deadLetters, "factor=3", "factor=1", ":9290", ":0", ":9291", ":0")
+	local := strings.NewReplacer("shop-outbox.dead", deadLetters, ":9290", ":0", ":9291", ":0")
 	r.must(os.WriteFile(filepath.Join(r.dir, "options"), []byte(local.Replace(options)), 0o600))
 	convert := guideCommand(r.t, "outbox-relay "+takeoverArguments+" -config.print=file")
 	if output, err := r.shell(r.ctx, r.t, convert+" && cat outbox.conf "+r.dir+"/options > "+r.dir+"/outbox.conf"); err != nil {
