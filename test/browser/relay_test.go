@@ -18,7 +18,9 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(proctest.WithShared(kafkatest.WithShared(pgtest.WithShared(m)))) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(proctest.WithShared(kafkatest.WithShared(pgtest.WithShared(m))))
+}
 
 const outbox = `CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text NOT NULL, payload jsonb)`
 

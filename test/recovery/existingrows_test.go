@@ -80,7 +80,7 @@ func TestFirstStartAsksAboutRowsThatCommitWhileTheSlotIsCreated(t *testing.T) {
 
 func TestFirstStartAsksAboutATableThatItCannotRead(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true}), t: t}
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true})}
 	r.Exec(`REVOKE SELECT ON outbox FROM outbox_relay`)
 	r.Relay("-check").MustEnd(t, 0)
 	r.Exec(r.InsertSQL())

@@ -2,8 +2,8 @@ package check_test
 
 import (
 	"encoding/json"
-	"reflect"
 	"net"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
