@@ -377,7 +377,7 @@ tests:
           - exp_labels: { severity: warning, slot: s }
             exp_annotations:
               summary: Slot s could not be recovered if it were lost
-              description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers delete their rows, set slot.recover=false.
+              description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers always delete their rows, set slot.recover=false.
               runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunrecoverable
 
   - name: vacuum is held back

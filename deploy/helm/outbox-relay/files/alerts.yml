@@ -244,7 +244,7 @@ groups:
           severity: warning
         annotations:
           summary: Slot {{ $labels.slot }} could not be recovered if it were lost
-          description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers delete their rows, set slot.recover=false.
+          description: Events still flow, but a failover or upgrade that loses the slot would stop the relay. If writers always delete their rows, set slot.recover=false.
           runbook_url: https://github.com/outbox-relay/outbox-relay/blob/main/docs/runbook.md#outboxrelayslotunrecoverable
 
       - alert: OutboxRelayModeSwitchPending
