@@ -89,6 +89,7 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	for _, p := range j.problems {
 		switch {
 		case !p.Blocks:
+		case p.About == aboutSynchronousStandbys && j.Slot == nil: // only a slot can keep the events until the relay may stream
 		case errclass.Of(p.Err) == errclass.Transient:
 			return Decision{Step: Wait, Err: p.Err, Problems: j.problems}
 		default:

@@ -383,7 +383,7 @@ func TestStartWaitsWhileTheRelayWouldBeASynchronousStandby(t *testing.T) {
 		"every standby":              {"ANY 2 (a, b, *)", all(), Wait},
 		"the relay's name":           {`a, "Outbox-Relay@db"`, all(), Wait},
 		"another relay's name":       {`"outbox-relay@other"`, all(), Stream},
-		"before the slot is created": {"*", all(noSlot, func(w *world) { w.CreateSlot = true }), Wait},
+		"before the slot is created": {"*", all(noSlot, func(w *world) { w.CreateSlot = true }), MakeSlot},
 		"decoding on a standby":      {"*", func(w *world) { w.Standby = true }, Stream},
 		"only a snapshot":            {"*", mode(InitialOnly), Done},
 	} {

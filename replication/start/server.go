@@ -39,8 +39,10 @@ func (j *judge) server() {
 	}
 	j.note("replication", true, j.moreSenders())
 	j.note("wal_level", true, j.checkWALLevel())
-	j.note("synchronous_standby_names", true, j.checkSynchronousStandbys())
+	j.note(aboutSynchronousStandbys, true, j.checkSynchronousStandbys())
 }
+
+const aboutSynchronousStandbys = "synchronous_standby_names"
 
 // checkSynchronousStandbys returns an error if PostgreSQL could count the stream as a synchronous standby.
 // A standby server ignores the setting, and InitialOnly never streams.

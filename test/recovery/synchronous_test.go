@@ -88,13 +88,27 @@ func TestRecoveryKeepsPollingWhileTheRelayWouldBeTheSynchronousStandby(t *testin
 	r.awaitLog(started.N, standbyRefusal)
 	r.AwaitWrites()
 	r.AwaitDelivery()
-	if deployment.Query[bool](r.Deployment, `SELECT EXISTS (SELECT FROM pg_replication_slots)`) {
-		t.Error("the relay has created a slot that it may not read")
-	}
+	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE NOT active)`)
 	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal)
 
 	r.setStandbys(standbyName)
 	r.awaitLog(started.N, "slot recovery complete")
 	r.awaitCheckpoint()
+	r.RequireDelivered()
+}
+
+// Polling cannot see a row that its writer deletes at once, so only a slot keeps it until the relay may stream.
+func TestFirstStartCreatesItsSlotWhileItMayNotStream(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, deployment.Config{FakeKafka: true, DeleteRows: true})
+	r.newStandby()
+	r.setStandbys("*")
+	r.relay = r.Relay().Listening(t)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn IS NOT NULL)`)
+	r.StartWriting()
+	r.AwaitWrites()
+
+	r.setStandbys(standbyName)
+	r.relay.AwaitSlot(t)
 	r.RequireDelivered()
 }
