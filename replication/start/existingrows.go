@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/slotguard"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -54,6 +55,9 @@ func (f *Facts) findFilled(ctx context.Context, conn *pgx.Conn) (filled []dbstat
 	return filled, nil
 }
 
+// errSlotLeft ends a start, whose next step would be to stream the slot.
+var errSlotLeft = errors.New("drop it before the next start, which would otherwise skip those rows")
+
 // requireEmptyAtSlot repeats the search in the snapshot that the slot's creation has exported. PostgreSQL creates a slot
 // only after the open transactions have ended, and their rows were invisible to the first search. If there are
 // such rows, or the search fails, the slot is dropped again, because the next start would stream it without asking.
@@ -71,7 +75,13 @@ func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl
 	if err == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	return errors.Join(err, slotguard.Drop(ctx, s.sql, s.cfg.Slot, slotguard.JustCreatedAt(at)))
+	// The session's own connection was idle during the creation, and may have been closed.
+	dropErr := pgsession.WithConn(ctx, s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
+	})
+	if dropErr != nil {
+		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
+			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
+	}
+	return err
 }

@@ -340,7 +340,7 @@ func (s *Session) do(ctx context.Context, step Step, f *Facts) (done bool, err e
 		return false, s.makePublication(ctx, f)
 	case MakeSlot:
 		err := s.makeSlot(ctx, f)
-		return errors.Is(err, context.DeadlineExceeded), err
+		return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSlotLeft), err
 	case NoteSlot:
 		return false, s.exec(ctx, "record the slot in the publication's comment", commentSQL(s.cfg.Publication, commentSlot+s.cfg.Slot))
 	case MakeFailover:

@@ -78,6 +78,19 @@ func TestFirstStartAsksAboutRowsThatCommitWhileTheSlotIsCreated(t *testing.T) {
 	r.RequireDelivered()
 }
 
+// The relay's SQL connection is idle while it waits for the slot, so a proxy or a timeout may close it.
+func TestFirstStartDropsItsSlotAlsoAfterLosingAnIdleConnection(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true}), t: t}
+	commit := r.openWriter()
+	relay := r.Relay()
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walsender' AND wait_event = 'transactionid')`)
+	r.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'outbox_relay' AND backend_type = 'client backend'`)
+	commit()
+	relay.MustEnd(t, 2, choice...)
+	r.Relay().MustEnd(t, 2, choice...)
+}
+
 func TestFirstStartAsksAboutATableThatItCannotRead(t *testing.T) {
 	t.Parallel()
 	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true})}
@@ -85,4 +98,21 @@ func TestFirstStartAsksAboutATableThatItCannotRead(t *testing.T) {
 	r.Relay("-check").MustEnd(t, 0)
 	r.Exec(r.InsertSQL())
 	r.Relay().MustEnd(t, 2, choice...)
+}
+
+func TestFirstStartStopsIfItCannotDropASlotThatLacksRows(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true}), t: t}
+	r.Exec(`REVOKE EXECUTE ON FUNCTION pg_drop_replication_slot FROM PUBLIC`)
+	commit := r.openWriter()
+	relay := r.Relay()
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walsender' AND wait_event = 'transactionid')`)
+	commit()
+	relay.MustEnd(t, 3, "drop it before the next start")
+
+	r.Exec(`GRANT EXECUTE ON FUNCTION pg_drop_replication_slot TO PUBLIC`)
+	r.DropSlot()
+	r.relay = r.Relay("-snapshot.mode=initial").Listening(t)
+	r.relay.AwaitSlot(t)
+	r.RequireDelivered()
 }
