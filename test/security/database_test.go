@@ -325,7 +325,8 @@ func leastPrivilege(t *testing.T, d *database) {
 		}
 	}
 	d.scramRole = "outbox_relay"
-	env := []string{"PGPASSWORD=change me"}
+	d.Exec(t, `ALTER ROLE outbox_relay PASSWORD 'its own'`)
+	env := []string{"PGPASSWORD=its own"}
 	check(t, 0, "", env, d.verified("-progress.table", "none")...)
 	r := stream(t, env, d.verified("-progress.table", "none")...)
 	d.arrives(t, 1)

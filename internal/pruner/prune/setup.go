@@ -13,7 +13,7 @@ import (
 
 const roleSQL = `BEGIN
     IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = %[1]s) THEN
-        CREATE ROLE %[2]s LOGIN PASSWORD 'change me';
+        CREATE ROLE %[2]s LOGIN PASSWORD NULL; -- replace NULL with a password in single quotes
     END IF;
 END`
 

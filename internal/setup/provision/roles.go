@@ -9,6 +9,17 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
+// checkPasswords refuses to create a role with a password that everybody knows.
+func (p *planner) checkPasswords() error {
+	for _, wanted := range []Role{p.Relay, p.Pruner} {
+		if _, exists := p.roles[wanted.Name]; !exists && !p.offline && !wanted.IAM && wanted.Password == placeholderPassword {
+			return fmt.Errorf("role %s would get the password %s, which is the manual's placeholder; replace it with a password of your own",
+				wanted.Name, placeholderPassword)
+		}
+	}
+	return nil
+}
+
 // planRoles creates the missing logins. An existing role keeps its password.
 func (p *planner) planRoles() {
 	if p.offline {
@@ -39,9 +50,6 @@ func (p *planner) createRole(step *Step, wanted Role, report func(error)) {
 	case exists:
 	case wanted.IAM:
 		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, as a member of rds_iam", "CREATE ROLE "+name+" LOGIN", "GRANT rds_iam TO "+name)
-	case wanted.Password == placeholderPassword:
-		report(fmt.Errorf("role %s would get the password %s, which is the manual's placeholder; replace it with a password of your own",
-			wanted.Name, placeholderPassword))
 	case wanted.Password == "":
 		step.add(CreateRole, "create role "+wanted.Name+" with LOGIN, but without a password", "CREATE ROLE "+name+" LOGIN")
 	default:
