@@ -69,7 +69,7 @@ func TestGivingUpOnAMissingTopicIsNotARecovery(t *testing.T) {
 	if strings.Contains(r.log.String(), "recovered") {
 		t.Error("the log reports a recovery")
 	}
-	if !strings.Contains(r.log.String(), "--create --topic missing --partitions 12 --replication-factor 3") {
+	if !strings.Contains(r.log.String(), "--create --topic missing --partitions 12 --replication-factor 3 --config min.insync.replicas=2") {
 		t.Error("the printed command lacks the configured counts")
 	}
 }

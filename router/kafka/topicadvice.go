@@ -20,6 +20,9 @@ func CreateTopicArgs(topic string, partitions, replicas int) string {
 	if replicas > 0 {
 		args += fmt.Sprint(" --replication-factor ", replicas)
 	}
+	if replicas == safeReplicas { // with more replicas, the cluster's own minimum may be higher
+		args += fmt.Sprint(" --config min.insync.replicas=", safeMinInSync)
+	}
 	return args
 }
 

@@ -54,6 +54,7 @@ func (o *production) localBlocks(s *section) (blocks []block) {
 		"outbox.event.", o.Topic(""),
 		"shop-outbox", o.AggregateType("shop-outbox"),
 		"--replication-factor 3", "--replication-factor 1",
+		"min.insync.replicas=2", "min.insync.replicas=1",
 		"'2s'", "'1min'", // timeouts that a loaded machine can miss
 		"'15s'", "'1min'",
 	)
