@@ -20,6 +20,27 @@ type Progress struct {
 	BytesPerSecond float64 `json:"bytes_per_second,omitempty"` // the average rate at which it shrinks
 }
 
+// minDone is the fraction from which the remaining time can be estimated.
+const minDone = 0.001
+
+// elapsedSeconds is never 0, so that rates can be divided by it.
+func (p *Progress) elapsedSeconds(now time.Time) float64 {
+	return max(now.Sub(p.Since), time.Millisecond).Seconds()
+}
+
+// at returns a copy with the rate and the remaining time as of now. Both change during a stall, when nothing updates p.
+func (p *Progress) at(now time.Time) *Progress {
+	if p == nil {
+		return nil
+	}
+	current, seconds := *p, p.elapsedSeconds(now)
+	current.EventsPerSecond, current.SecondsLeft = float64(p.Events)/seconds, 0
+	if p.Done > 0 {
+		current.SecondsLeft = seconds * (1 - p.Done) / p.Done
+	}
+	return &current
+}
+
 // progressMeter publishes and logs a Progress.
 type progressMeter struct {
 	Progress
@@ -39,24 +60,15 @@ func (p *progressMeter) publish(progress *Progress) {
 
 func (p *progressMeter) clear() { p.publish(nil) }
 
-// elapsedSeconds is never 0, so that rates can be divided by it.
-func (p *progressMeter) elapsedSeconds(now time.Time) float64 {
-	return max(now.Sub(p.Since), time.Millisecond).Seconds()
-}
-
-// minDone is the fraction from which the remaining time can be estimated.
-const minDone = 0.001
-
 // update records the events so far and the completed fraction, or 0 if that is unknown.
 func (p *progressMeter) update(now time.Time, events uint64, done float64) {
-	seconds := p.elapsedSeconds(now)
-	p.Events, p.EventsPerSecond = events, float64(events)/seconds
-	p.Done, p.SecondsLeft = 0, 0
+	p.Events, p.Done = events, 0
 	if done >= minDone {
 		p.Done = min(done, 1)
-		p.SecondsLeft = seconds * (1 - p.Done) / p.Done
 	}
-	p.publish(new(p.Progress))
+	current := p.at(now)
+	p.Progress = *current
+	p.publish(current)
 }
 
 // logIfDue logs at intervals that grow with the elapsed time.

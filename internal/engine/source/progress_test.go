@@ -49,3 +49,16 @@ func TestBacklogProgressIsPublishedAndLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestStalledProgressSlowsDown(t *testing.T) {
+	t.Parallel()
+	m := &Manager{board: new(board)}
+	meter := progressMeter{board: m.board}
+	began := time.Now().Add(-time.Hour)
+	meter.start(Progress{Since: began})
+	meter.update(began.Add(time.Second), 3600, 0.5)
+
+	if got := m.Status().Progress; got.EventsPerSecond > 1 || got.SecondsLeft < 3600 {
+		t.Errorf("an hour after the last update, the progress is %+v", got)
+	}
+}

@@ -96,7 +96,7 @@ type Polling struct {
 // Status returns the current state without blocking.
 func (m *Manager) Status() Status {
 	v := m.board.read()
-	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress, Searching: v.searching}
+	s := Status{Mode: v.mode, Slot: m.cfg.Replication.Slot, Publication: m.cfg.Replication.Publication, Progress: v.progress.at(time.Now()), Searching: v.searching}
 	if v.mode != m.cfg.Mode {
 		s.Switch = &Switch{To: m.cfg.Mode, Blocked: errorText(v.switchBlocked)}
 	}

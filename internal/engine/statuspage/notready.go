@@ -132,7 +132,7 @@ func kafkaFault(v *health.Status) Words {
 	w := Words{
 		Title:  "Kafka is not acknowledging all events.",
 		Detail: sentences(since(v, v.Kafka.RetryingSince), waiting(v)),
-		Advice: sentences(runCheck(), runbookPublishing.see()),
+		Advice: sentences("PostgreSQL keeps the waiting events until Kafka has acknowledged them.", runCheck(), runbookPublishing.see()),
 	}
 	if !v.Kafka.Connected {
 		w.Title = "Kafka is unreachable."

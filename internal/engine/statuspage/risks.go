@@ -95,6 +95,6 @@ func deadLetterAdvice(v *health.Status, topic string) string {
 	if dead.LastReason != "" {
 		last = fmt.Sprintf("The last was rejected at %s for %s.", dead.LastAt.UTC().Format(clockFormat), dead.LastReason)
 	}
-	return sentences(went, last, "That topic has each event, with the cause in its header __connect.errors.exception.message.",
+	return sentences(went, last, "The dead-letter topic has each event, with the cause in its header __connect.errors.exception.message.",
 		"Fix the cause, and run -resend dead-letters.")
 }
