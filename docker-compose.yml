@@ -145,7 +145,7 @@ services:
     profiles: [polling]
     image: outbox-relay
     pull_policy: never # setup builds it
-    command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-setup"]
+    command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-snapshot.mode=no_data", "-setup"]
     environment:
       OUTBOX_RELAY_SETUP_URL: postgres://postgres:demo@postgres:5432/shop?sslmode=disable
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
@@ -160,7 +160,8 @@ services:
     profiles: [polling]
     image: outbox-relay
     pull_policy: never # setup builds it
-    command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-route.topic.replacement=outbox.polled"]
+    # no_data: the first relay has already sent the rows that the table holds.
+    command: ["-config=/etc/outbox-relay/outbox.conf", "-mode=polling", "-slot.name=polling", "-snapshot.mode=no_data", "-route.topic.replacement=outbox.polled"]
     volumes: ["./deploy/compose/outbox.conf:/etc/outbox-relay/outbox.conf:ro"]
     secrets: [relay_password]
     depends_on:

@@ -63,7 +63,6 @@ func startRelay(t testing.TB, slot string, env ...string) *relay {
 // startPruner starts a pruner of the relay's outbox and returns its address. It has something to delete.
 func startPruner(t testing.TB, r *relay) string {
 	t.Helper()
-	r.db.Exec(t, `CREATE TABLE public.outbox_pruner (name text PRIMARY KEY, state jsonb NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())`)
 	addr := freeAddress(t)
 	proctest.StartProgram(t, procs.Config{Path: proctest.Build(t, prunerPackage), Args: []string{
 		"-database.url=" + r.db.DSN, "-slot.name=" + r.slot, "-publication.name=" + r.slot, "-retention=0s", "-interval=1s", "-web.listen-address=" + addr,

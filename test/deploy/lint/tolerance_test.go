@@ -12,7 +12,7 @@ import (
 
 const notesFile = "outbox-relay/templates/NOTES.txt"
 
-// Each of these rendered with an earlier chart, which ignored the key or took the value for an empty one.
+// An unknown key or an empty value must not fail an upgrade, but the operator must learn that it has no effect.
 func TestValuesWithoutEffectRenderAndAreReported(t *testing.T) {
 	t.Parallel()
 	const base = "pruner: {enabled: true}\n"
