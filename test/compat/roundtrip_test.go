@@ -140,7 +140,7 @@ func (r *roundTrip) runProduction() {
 	r.stopRelay(r.t, r.leader)
 	r.leader = r.start(procs.RelayPackage, plainRelay, "streaming")
 	r.standby = r.start(procs.RelayPackage, plainRelay, "waiting for the replication slot")
-	r.await(`SELECT bool_and(checkpoint_at IS NOT NULL AND NOT fresh) FROM outbox_relay`)
+	r.await(`SELECT bool_and(checkpoint_at IS NOT NULL AND NOT fresh) FROM outbox_relay WHERE name = $1`, migrationSlot)
 	r.pruner = r.start(prunerPackage, guideCommand(r.t, "outbox-pruner "), "")
 	r.await(`SELECT (SELECT count(*) FROM archive.events) - (SELECT count(*) FROM outbox) > $1`, r.pruned())
 
