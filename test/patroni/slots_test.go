@@ -66,6 +66,7 @@ func TestInterruptedSnapshotIsRepeated(t *testing.T) {
 	must(t, load.CreateTable(t.Context(), primary.DSN()))
 	primary.Exec(t, ledgerSQL)
 	r.write(t, 200)
+	r.setUp(t)
 
 	var brokerAvailable atomic.Bool
 	r.broker.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
