@@ -75,13 +75,23 @@ func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl
 	if err == nil {
 		return nil
 	}
-	// The session's own connection was idle during the creation, and may have been closed.
-	dropErr := pgsession.WithConn(ctx, s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
-	})
-	if dropErr != nil {
+	if dropErr := s.dropNewSlot(ctx, at); dropErr != nil {
 		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
 			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
 	}
 	return err
+}
+
+// dropNewSlot undoes the slot's creation. The session's own connection was idle during that, and may have been closed.
+// It comes first all the same, because the role may have no connection to spare.
+func (s *Session) dropNewSlot(ctx context.Context, at pglogrepl.LSN) error {
+	drop := func(ctx context.Context, conn *pgx.Conn) error {
+		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
+	}
+	own, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if drop(own, s.sql) == nil {
+		return nil
+	}
+	return pgsession.WithConn(ctx, s.cfg.Dial, readTimeout, drop)
 }

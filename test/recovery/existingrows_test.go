@@ -116,3 +116,16 @@ func TestFirstStartStopsIfItCannotDropASlotThatLacksRows(t *testing.T) {
 	r.relay.AwaitSlot(t)
 	r.RequireDelivered()
 }
+
+func TestFirstStartOutlastsAConnectionLimitWhileItsSlotIsCreated(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true}), t: t}
+	commit := r.openWriter()
+	r.relay = r.Relay()
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walsender' AND wait_event = 'transactionid')`)
+	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 1`)
+	commit()
+	r.Await(noSlotSQL)
+	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT -1`)
+	r.relay.MustEnd(t, 2, choice...)
+}
