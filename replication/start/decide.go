@@ -86,10 +86,12 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	if j.Slot == nil {
 		j.note(progress.AboutExistingRows, true, progress.RequireSnapshotMode(j.filled))
 	}
+	var mayNotStream error
 	for _, p := range j.problems {
 		switch {
 		case !p.Blocks:
-		case p.About == aboutSynchronousStandbys && j.Slot == nil: // only a slot can keep the events until the relay may stream
+		case p.About == aboutSynchronousStandbys: // the earlier steps go ahead, because only a slot can keep the events meanwhile
+			mayNotStream = p.Err
 		case errclass.Of(p.Err) == errclass.Transient:
 			return Decision{Step: Wait, Err: p.Err, Problems: j.problems}
 		default:
@@ -97,6 +99,9 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 		}
 	}
 	step, holder := j.next()
+	if mayNotStream != nil && j.Slot != nil && (step == Stream || step == ProveHistory || step == Wait) {
+		return Decision{Step: Wait, Err: mayNotStream, Problems: j.problems}
+	}
 	return Decision{Step: step, Holder: holder, Problems: j.problems}
 }
 

@@ -76,39 +76,59 @@ func TestNamedSynchronousStandbyLeavesTheStreamAlone(t *testing.T) {
 	r.must(r.Judge().ExactlyOnce())
 }
 
-// Polling needs no walsender, so it delivers until the relay may stream again.
-func TestRecoveryKeepsPollingWhileTheRelayWouldBeTheSynchronousStandby(t *testing.T) {
+// Polling cannot see a row that its writer deletes at once, so the events must wait in the slot.
+func TestRecoveryEndsAtItsSlotWhileTheRelayMayNotStream(t *testing.T) {
 	t.Parallel()
 	r := startBeforeStandby(t)
 	r.setStandbys("*")
 	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
 	r.awaitIdleSlot()
 	r.DropSlot()
-	started := r.awaitLog(0, startedMessage)
-	r.awaitLog(started.N, standbyRefusal)
+	r.awaitLog(0, startedMessage)
+	r.Await(waitsAtSlotSQL)
+	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
 	r.AwaitWrites()
-	r.AwaitDelivery()
-	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE NOT active)`)
 	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal)
 
 	r.setStandbys(standbyName)
-	r.awaitLog(started.N, "slot recovery complete")
+	r.relay.AwaitReady(t)
 	r.awaitCheckpoint()
 	r.RequireDelivered()
 }
 
-// Polling cannot see a row that its writer deletes at once, so only a slot keeps it until the relay may stream.
+const waitsAtSlotSQL = `SELECT EXISTS (SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn IS NOT NULL)
+	AND (SELECT bool_and(mode = 'replication') FROM outbox_relay)`
+
 func TestFirstStartCreatesItsSlotWhileItMayNotStream(t *testing.T) {
 	t.Parallel()
 	r := setUp(t, deployment.Config{FakeKafka: true, DeleteRows: true})
 	r.newStandby()
 	r.setStandbys("*")
+	r.Relay("-check").MustEnd(t, exitRetry, standbyRefusal)
+	r.Relay("-setup").MustEnd(t, exitRetry, standbyRefusal)
 	r.relay = r.Relay().Listening(t)
-	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots WHERE confirmed_flush_lsn IS NOT NULL)`)
+	r.Await(waitsAtSlotSQL)
+	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
 	r.StartWriting()
 	r.AwaitWrites()
 
 	r.setStandbys(standbyName)
 	r.relay.AwaitSlot(t)
+	r.RequireDelivered()
+}
+
+// A later snapshot would lack the rows that are deleted meanwhile, and overtake the events in the slot.
+func TestSnapshotIsSentWhileTheRelayMayNotStream(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true, Options: []string{"snapshot.mode=initial"}}), t: t}
+	r.Exec(r.InsertSQL())
+	r.newStandby()
+	r.setStandbys("*")
+	r.relay = r.Relay().Listening(t)
+	r.AwaitDelivery()
+	awaitUnavailable(t, r.relay, "/readyz", standbyRefusal)
+
+	r.setStandbys(standbyName)
+	r.relay.AwaitReady(t)
 	r.RequireDelivered()
 }

@@ -61,7 +61,7 @@ type Effect int
 const (
 	// Blocks ends the start. The relay exits, or retries if the error is transient.
 	Blocks Effect = iota
-	// Withholds lets the relay start, but it leaves a table unread, or exits at that table's next row or at a takeover.
+	// Withholds lets the relay start, but it leaves events unread, or exits at that table's next row or at a takeover.
 	Withholds
 	// KeepsPolling lets the relay deliver, but only by polling, although replication is requested.
 	KeepsPolling

@@ -39,6 +39,9 @@ func (s Standbys) Include(application string) (included bool) {
 	return included
 }
 
+// ReasonSynchronousStandby is the reason of Refusal's error.
+const ReasonSynchronousStandby = "synchronous_standby"
+
 // Refusal returns why a relay with this application_name must not stream, or nil. As a synchronous standby, its
 // confirmations would release commits that no replica has, and commits would wait for Kafka. The error is
 // transient, because Patroni's strict mode sets '*' only while it has no standby.
@@ -46,7 +49,7 @@ func (s Standbys) Refusal(application string) error {
 	if !s.Include(application) {
 		return nil
 	}
-	return errclass.Transient.Problem("synchronous_standby", "synchronous_standby_names = '%s' matches the relay, so PostgreSQL could confirm "+
+	return errclass.Transient.Problem(ReasonSynchronousStandby, "synchronous_standby_names = '%s' matches the relay, so PostgreSQL could confirm "+
 		"commits that no replica has. The relay streams once that setting lists only your real standbys, by name; "+
 		"see docs/postgresql.md#synchronous-standbys", s)
 }
