@@ -89,10 +89,11 @@ func testEndLongTransaction(t *testing.T, s *section) {
 	second := o.Relay("-slot.name", "second", "-slot.create", "-slot.recover=false", "-transactional.id=",
 		"-progress.table", "none", "-snapshot.mode", "no_data",
 		"-route.topic.replacement", o.Topic("second")).Listening(t)
-	second.Await(t, 0, "a new replication slot or a snapshot is blocked by an open transaction")
+	second.Await(t, 0, "a new replication slot or a snapshot is blocked by a prepared transaction; resolve it through its transaction manager")
 
 	o.requireOutput(pid, "idle in transaction", "forgotten")
 	o.Exec(`ROLLBACK PREPARED 'forgotten'`)
+	second.Await(t, 0, "a new replication slot or a snapshot is blocked by an open transaction")
 	o.set("PID", pid)
 	o.next()
 	second.Await(t, 0, "streaming")

@@ -134,7 +134,7 @@ func (o *operator) recoverManually() {
 	o.AwaitWrites()
 	o.next() // start the relay
 	o.requireOutput("OK: all")
-	if deployment.Query[bool](o.Deployment, `SELECT to_regclass('outbox_relay') IS NOT NULL`) {
+	if deployment.Query[bool](o.Deployment, `SELECT EXISTS (SELECT FROM outbox_relay WHERE name = 'outbox_relay')`) { // slot recovery is set up
 		o.awaitCheckpoint()
 	}
 	o.next() // release the rows for pruning

@@ -151,7 +151,9 @@ func TestTableReturnsBeforeTheFirstRelayHasRestarted(t *testing.T) {
 func TestTableMovesAfterAPrematureSetup(t *testing.T) {
 	inEveryProfile(t, func(t *testing.T, f *fleet) {
 		first, second := beforeSplit(f)
-		first.another(secondName, first.db, movingTable).setUp()
+		premature := first.another(secondName, first.db, movingTable)
+		premature.options["snapshot.mode"] = "no_data"
+		premature.setUp()
 		handOver(first, second)
 		resume(f, first, second)
 		must(t, f.judge().ExactlyOnce())
