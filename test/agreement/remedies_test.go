@@ -79,7 +79,7 @@ func (w *world) resolve(i incident, relay *proctest.Relay) {
 	var unstored []int // a relay that could not store its progress sends these again, whatever the remedy
 	if slices.Contains(i.damage, revokeGrants) {
 		w.arrived(nil)
-		unstored = slices.Clone(w.records[checkpointed:])
+		unstored = append(slices.Clone(w.records[checkpointed:]), w.waitingBesideAClone()...)
 	}
 	w.write("postgres")
 	if result := w.observe(w.launch(), nil); !result.works {
@@ -90,6 +90,17 @@ func (w *world) resolve(i incident, relay *proctest.Relay) {
 	w.verifyDelivery()
 	w.requireOrder()
 	w.requireNoDuplicates(unstored)
+}
+
+// waitingBesideAClone returns the first table's events that wait in the slot, if that table has a clone. The next relay
+// may stream them before it notices the clone's rows, whose recovery begins at the last checkpoint.
+func (w *world) waitingBesideAClone() (events []int) {
+	for event, table := range w.tableOf {
+		if len(w.tables) > 1 && table == w.tables[0] && !w.delivered[event] {
+			events = append(events, event)
+		}
+	}
+	return events
 }
 
 // databaseProblems returns the warnings and errors of -check that a healthy test server does not cause.
