@@ -71,7 +71,7 @@ func TestRelayThatMayNotWriteItsRecord(t *testing.T) {
 		r.CreateSlot()
 	})
 	r.relay.AwaitRed(t, deployment.Timeout, unrecorded, "-setup")
-	r.relay.Stop(t)
+	r.relay.Kill(t) // a shutdown would exit with code 4 if the outage came before the last confirmation
 	r.Relay().MustEnd(t, 2, unrecorded, "-setup")
 }
 
