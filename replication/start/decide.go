@@ -11,6 +11,8 @@
 package start
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pglogrepl"
@@ -72,6 +74,9 @@ type Memory struct {
 	mayReplicate bool          // see rememberProof
 }
 
+// ErrSlotHeld accompanies the refusal to stream while the slot is in use. Its holder may still be creating it.
+var ErrSlotHeld = errors.New("another process holds the replication slot")
+
 // Decide chooses the next step. It asks nobody and reads no clock.
 func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	j := &judge{cfg: cfg, Facts: f, memory: m}
@@ -99,8 +104,12 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 		}
 	}
 	step, holder := j.next()
-	if mayNotStream != nil && j.Slot != nil && (step == Stream || step == ProveHistory || step == Wait) {
+	switch {
+	case mayNotStream == nil || j.Slot == nil:
+	case step == Stream || step == ProveHistory:
 		return Decision{Step: Wait, Err: mayNotStream, Problems: j.problems}
+	case step == Wait: // a standby would promise a takeover
+		return Decision{Step: Wait, Err: fmt.Errorf("%w, and %w", ErrSlotHeld, mayNotStream), Problems: j.problems}
 	}
 	return Decision{Step: step, Holder: holder, Problems: j.problems}
 }

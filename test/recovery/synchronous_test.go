@@ -3,6 +3,8 @@ package recovery_test
 import (
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 )
@@ -112,6 +114,39 @@ func TestFirstStartCreatesItsSlotWhileItMayNotStream(t *testing.T) {
 	r.StartWriting()
 	r.AwaitWrites()
 
+	r.setStandbys(standbyName)
+	r.relay.AwaitSlot(t)
+	r.RequireDelivered()
+}
+
+// A slot has only the events that commit after its creation has ended.
+func TestPollingOutlastsTheSlotsCreationWhileTheRelayMayNotStream(t *testing.T) {
+	t.Parallel()
+	r := setUp(t, deployment.Config{FakeKafka: true})
+	r.newStandby()
+	r.setStandbys("*")
+	blocker, creator := r.Connect(), r.Connect()
+	_, err := blocker.Exec(r.Context(), `BEGIN; SELECT pg_current_xact_id()`)
+	r.must(err)
+	var creation errgroup.Group
+	creation.Go(func() error {
+		_, err := creator.Exec(r.Context(), `SELECT pg_create_logical_replication_slot('outbox_relay', 'pgoutput')`)
+		return err
+	})
+	r.Await(`SELECT EXISTS (SELECT FROM pg_replication_slots)`)
+
+	r.restart()
+	r.awaitLog(0, standbyRefusal)
+	if !deployment.Query[bool](r.Deployment, `SELECT bool_and(mode = 'polling') FROM outbox_relay`) {
+		t.Error("polling has ended before the slot has a position")
+	}
+	r.StartWriting()
+	r.AwaitDelivery()
+
+	_, err = blocker.Exec(r.Context(), `ROLLBACK`)
+	r.must(err)
+	r.must(creation.Wait())
+	r.Await(waitsAtSlotSQL)
 	r.setStandbys(standbyName)
 	r.relay.AwaitSlot(t)
 	r.RequireDelivered()
