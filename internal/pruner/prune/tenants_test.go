@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -121,7 +122,11 @@ func TestCostIsLinearInTheTables(t *testing.T) {
 	for name, setUp := range map[string]string{"progress": pollTenant, "slot": publishTenant} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := rigOn(t, pgtest.CreateDB(t, pgtest.SharedSince(t, 15)), tableDDL+"; "+progressDDL+"; CREATE UNIQUE INDEX ON outbox_relay (name, outbox)")
+			// The statistics would also count the rows that autovacuum reads.
+			server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 15), Settings: map[string]string{"autovacuum": "off"}})
+			r := rigOn(t, pgtest.CreateDB(t, server), tableDDL+"; "+progressDDL+"; CREATE UNIQUE INDEX ON outbox_relay (name, outbox)")
+			r.senders = walsenders{} // a reader that polls the slot reads the catalog each time
+			t.Cleanup(r.senders.close)
 			r.createSlot(r.slot)
 			r.addTenants(1, few, setUp)
 			small := r.rowsRead(matching(t, tenants))
