@@ -94,7 +94,7 @@ func testLastingCode(t *testing.T, fault kfake.Fault, name string) {
 // A batch that arrives damaged a few times is not refused.
 func TestDamageOnTheWayIsRepeated(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, kfake.SeedTopics(1, "a"))
+	c := newCluster(t, kfake.SeedTopics(1, "a", deadTopic))
 	r := newRig(t, c.withDeadLetters())
 	c.Fault(kfake.Fault{Keys: produceKey, Topic: "a", Err: kerr.CorruptMessage, Count: 4})
 	src := newSource(messages("a", 100, 3)...)
