@@ -16,14 +16,15 @@ import (
 )
 
 // withSkewedClock returns a deployment whose PostgreSQL server has a clock that is ahead by skew.
+// libfaketime would not do: a signal handler can read the true time there, which makes PostgreSQL's timeouts expire early.
 func withSkewedClock(t *testing.T, skew time.Duration) *deployment.Deployment {
 	t.Helper()
-	need.FullSuite(t, "libfaketime")
-	libraries, err := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
+	need.FullSuite(t, "datefudge")
+	libraries, err := filepath.Glob("/usr/lib/*/datefudge/datefudge.so")
 	if err != nil || len(libraries) == 0 {
-		need.Missing(t, "libfaketime is not installed; Debian has it in the package libfaketime")
+		need.Missing(t, "datefudge is not installed; Debian has it in the package datefudge")
 	}
-	env := []string{"LD_PRELOAD=" + libraries[0], fmt.Sprintf("FAKETIME=%+.0f", skew.Seconds()), "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"}
+	env := []string{"LD_PRELOAD=" + libraries[0], fmt.Sprintf("DATEFUDGE=%.0f", -skew.Seconds())} // the seconds to subtract
 	d := deployment.Recommended(t, deployment.Config{Server: pgserver.Config{Env: env}, FakeKafka: true})
 	if actual := time.Until(deployment.Query[time.Time](d, `SELECT clock_timestamp()`)); (actual - skew).Abs() > time.Minute {
 		t.Fatalf("the server's clock is ahead by %s, want %s", actual, skew)
