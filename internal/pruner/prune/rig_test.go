@@ -66,10 +66,15 @@ func rigOn(t testing.TB, db *pgtest.DB, ddl string) *rig {
 	t.Helper()
 	r := anyRig(t, db, ddl)
 	if db.Server.Major() < 15 {
-		r.senders = walsenders{}
-		t.Cleanup(r.senders.close)
+		r.streamSlots(t)
 	}
 	return r
+}
+
+// streamSlots makes the rig stream its slots instead of reading them by SQL.
+func (r *rig) streamSlots(t testing.TB) {
+	r.senders = walsenders{}
+	t.Cleanup(r.senders.close)
 }
 
 // anyRig always reads its slots by SQL.

@@ -125,8 +125,7 @@ func TestCostIsLinearInTheTables(t *testing.T) {
 			// The statistics would also count the rows that autovacuum reads.
 			server := pgtest.New(t, pgserver.Config{Major: pgtest.MajorSince(t, 15), Settings: map[string]string{"autovacuum": "off"}})
 			r := rigOn(t, pgtest.CreateDB(t, server), tableDDL+"; "+progressDDL+"; CREATE UNIQUE INDEX ON outbox_relay (name, outbox)")
-			r.senders = walsenders{} // a reader that polls the slot reads the catalog each time
-			t.Cleanup(r.senders.close)
+			r.streamSlots(t) // a reader that polls the slot reads the catalog each time
 			r.createSlot(r.slot)
 			r.addTenants(1, few, setUp)
 			small := r.rowsRead(matching(t, tenants))
