@@ -386,12 +386,17 @@ func TestStartWaitsWhileTheRelayWouldBeASynchronousStandby(t *testing.T) {
 		"before the slot is created": {"*", all(noSlot, func(w *world) { w.CreateSlot = true }), MakeSlot},
 		"decoding on a standby":      {"*", func(w *world) { w.Standby = true }, Stream},
 		"only a snapshot":            {"*", mode(InitialOnly), Done},
+		"a held slot":                {"*", held, Wait},
 	} {
 		w := running()
 		w.ApplicationName, w.Settings["synchronous_standby_names"] = "outbox-relay@db", test.standbys
 		test.change(w)
-		if d := Decide(&w.Config, &w.Facts, &w.Memory); d.Step != test.want || (d.Err != nil) != (test.want == Wait) {
+		d := Decide(&w.Config, &w.Facts, &w.Memory)
+		if d.Step != test.want || (d.Err != nil) != (test.want == Wait) {
 			t.Errorf("%s: got %q and %v, want %q", name, d.Step, d.Err, test.want)
+		}
+		if isHeld := w.Slot != nil && w.Slot.Active; errors.Is(d.Err, ErrSlotHeld) != isHeld {
+			t.Errorf("%s: got %v for a slot that is held: %t", name, d.Err, isHeld)
 		}
 	}
 }
