@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/sqlstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
 )
@@ -42,6 +43,19 @@ func storedUntil(rows []progress.Row) (lsn pglogrepl.LSN) {
 		lsn = max(lsn, r.SlotSeen, r.FilterUntil)
 	}
 	return lsn
+}
+
+// maxClaims bounds the attempts of claimDespiteDDL, because a lasting fault can give the same errors.
+const maxClaims = 3
+
+// claimDespiteDDL repeats a claim during which an outbox table was dropped or renamed, or lost a column. A stream without
+// a claim cannot start a recovery, so its events would overtake the older rows of a table that joins meanwhile.
+func (s *Session) claimDespiteDDL(ctx context.Context, rows []progress.Row) error {
+	err := s.claim(ctx, rows)
+	for claims := 1; claims < maxClaims && (sqlstate.Is(err, sqlstate.UndefinedTable) || sqlstate.Is(err, sqlstate.UndefinedColumn)); claims++ {
+		err = s.claimAgain(ctx)
+	}
+	return err
 }
 
 // claim makes this session the owner of the progress rows. It first checks the slot against them,

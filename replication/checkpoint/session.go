@@ -164,7 +164,7 @@ func (s *Session) begin(ctx context.Context) error {
 		}
 		s.gate.rows = slices.Clone(rows)
 		s.ledger.replayUntil = max(s.stream.Remembered, storedUntil(rows))
-		err = s.claim(ctx, rows)
+		err = s.claimDespiteDDL(ctx, rows)
 	}
 	return s.tolerate(err)
 }

@@ -11,6 +11,8 @@ const (
 	InsufficientPrivilege = "42501"
 	// UndefinedTable means that a table does not exist.
 	UndefinedTable = "42P01"
+	// UndefinedColumn means that a column does not exist.
+	UndefinedColumn = "42703"
 	// CannotConnectNow is the SQLSTATE of a login to a server that is starting or shutting down.
 	CannotConnectNow = "57P03"
 	// QueryCanceled is the SQLSTATE of a statement that an administrator or statement_timeout has interrupted.
