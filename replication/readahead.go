@@ -50,12 +50,13 @@ func (b *aheadBuffer) take(p []byte) int {
 	return n
 }
 
-// discard empties the buffer, and releases its memory.
+// discard empties the buffer, and releases its memory. It does not write to an empty buffer, because
+// pgconn may still be reading a closed stream's wire on another goroutine.
 func (b *aheadBuffer) discard() {
 	if b.unreserve != nil {
 		b.unreserve()
+		*b = aheadBuffer{}
 	}
-	*b = aheadBuffer{}
 }
 
 // readAhead moves up to aheadStep bytes from the socket into memory. It returns false if the buffer is already full.
