@@ -25,10 +25,16 @@ func BeginReading(ctx context.Context, conn *pgx.Conn, exported string) error {
 	reading.Settings["row_security"] = "off"
 	// The reader may wait for Kafka or for the user. Its locks block no writer, and ReadRows restores the limit.
 	reading.Settings[pgsession.IdleInTransaction] = "0"
-	if err := reading.Begin(ctx, conn); err != nil {
+	switch err := reading.Begin(ctx, conn); {
+	case err == nil:
+		return nil
+	case exported != "" && errclass.Of(err) != errclass.Transient:
+		// PostgreSQL reports a snapshot that has ended with the codes of a wrong option or a missing object.
+		return errclass.Transient.Problem(errclass.ReasonConnection,
+			"import the new slot's snapshot, which lasts only as long as the replication connection: %w", err)
+	default:
 		return fmt.Errorf("begin a read-only transaction: %w", err)
 	}
-	return nil
 }
 
 // stableReading is a transaction in which a repeated query returns the same rows in the same order, as pgsession.ReadRows requires.

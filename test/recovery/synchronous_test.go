@@ -167,3 +167,19 @@ func TestSnapshotIsSentWhileTheRelayMayNotStream(t *testing.T) {
 	r.relay.AwaitReady(t)
 	r.RequireDelivered()
 }
+
+// The relay records the snapshot between its export and its import. If that commit waits for long, the
+// server ends the idle replication connection, and the exported snapshot with it.
+func TestSnapshotIsSentAfterItsExportHasEnded(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true, Options: []string{"snapshot.mode=initial"}}), t: t}
+	r.Exec(r.InsertSQL())
+	r.setStandbys("failed")
+	r.relay = r.Relay().Listening(t)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep') AND EXISTS (SELECT FROM pg_replication_slots)`)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_replication WHERE pg_terminate_backend(pid, 30000))`)
+
+	r.setStandbys("")
+	r.relay.AwaitReady(t)
+	r.RequireDelivered()
+}

@@ -57,6 +57,9 @@ var ErrStreamEnded = errors.New("the server ended the stream")
 // ReasonResources means that the server or the relay has run out of memory, disk space or the like.
 const ReasonResources = "resources"
 
+// ReasonConnection means that a connection to the server has failed.
+const ReasonConnection = "connection"
+
 // verdict is what an SQLSTATE, or a class of them, means for the relay.
 type verdict struct {
 	class  Class
@@ -73,7 +76,7 @@ var verdicts = map[string]verdict{
 	"57014": {Transient, "canceled"},
 	"53300": {Transient, repair.ReasonTooManyConnections},
 	"55006": {Transient, repair.ReasonSlotActive},
-	"08":    {Transient, "connection"},
+	"08":    {Transient, ReasonConnection},
 	"53":    {Transient, ReasonResources},
 	"58":    {Transient, "system"},
 	"40":    {Transient, "rollback"},
