@@ -177,7 +177,7 @@ func TestSnapshotIsSentAfterItsExportHasEnded(t *testing.T) {
 	r.setStandbys("failed")
 	r.relay = r.Relay().Listening(t)
 	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep') AND EXISTS (SELECT FROM pg_replication_slots)`)
-	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_replication WHERE pg_terminate_backend(pid, 30000))`)
+	r.Exec(`SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_replication`)
 
 	r.setStandbys("")
 	r.relay.AwaitReady(t)
