@@ -9,6 +9,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 )
 
 // notReady describes a relay that fails /readyz and is not a standby.
@@ -111,7 +112,7 @@ const backlogUnknown = "This relay cannot tell how many events are waiting in th
 // connectionReasons are the values of errclass.Reason for a server that is down or out of reach, or that rejects the login.
 var connectionReasons = []string{
 	repair.ReasonNetwork, repair.ReasonDNS, repair.ReasonTLS, repair.ReasonAuth, repair.ReasonTooManyConnections,
-	"connection", "eof", "timeout", "silent", "stream_ended", "admin_shutdown", "crash_shutdown", "cannot_connect_now",
+	errclass.ReasonConnection, "eof", "timeout", "silent", "stream_ended", "admin_shutdown", "crash_shutdown", "cannot_connect_now",
 }
 
 // sessionFailed describes a relay that retries. Any problem of the database can be the cause, and its text has the repair.
