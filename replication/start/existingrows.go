@@ -1,6 +1,7 @@
 package start
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,13 +20,16 @@ import (
 
 // A new slot lacks the rows that were committed before it. Unless snapshot.mode says what becomes of them, there must be none.
 
+// search is the transaction of a search for the rows that exist now.
+var search = pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}
+
 // readFilled finds the outboxes that have rows, if the start would otherwise create a slot and pass over them.
 func (s *Session) readFilled(ctx context.Context, f *Facts) error {
 	first := &judge{cfg: s.cfg, Facts: f, memory: new(Memory)}
 	if !s.cfg.SnapshotUnset || f.own() > 0 || first.mayMakeSlot() != nil {
 		return nil
 	}
-	return pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}.Run(ctx, s.sql, func(ctx context.Context) (err error) {
+	return search.Run(ctx, s.sql, func(ctx context.Context) (err error) {
 		if f.filled, err = f.findFilled(ctx, s.sql); f.filled == nil {
 			return err
 		}
@@ -58,11 +62,33 @@ func (f *Facts) findFilled(ctx context.Context, conn *pgx.Conn) (filled []dbstat
 // errSlotLeft ends a start, whose next step would be to stream the slot.
 var errSlotLeft = errors.New("drop it before the next start, which would otherwise skip those rows")
 
-// requireEmptyAtSlot repeats the search in the snapshot that the slot's creation has exported. PostgreSQL creates a slot
-// only after the open transactions have ended, and their rows were invisible to the first search. If there are
-// such rows, or the search fails, the slot is dropped again, because the next start would stream it without asking.
+// requireEmptyAtSlot repeats the search, because PostgreSQL creates a slot only after the open transactions have ended,
+// and their rows were invisible to the first search. If there are such rows, or no search succeeds, the slot is
+// dropped again, because the next start would stream it without asking.
 func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl.LSN, exported string) error {
 	ctx = context.WithoutCancel(ctx) // a shutdown must not leave the slot behind unchecked
+	filled, searchErr := s.findFilledAtSlot(ctx, f, exported)
+	err := cmp.Or(searchErr, progress.RequireSnapshotMode(filled))
+	if err == nil {
+		return nil
+	}
+	dropErr := s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
+	})
+	switch {
+	case dropErr != nil:
+		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
+			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
+	case searchErr != nil:
+		return fmt.Errorf("dropped the new replication slot %q, because the search for rows that it lacks failed: %w", s.cfg.Slot, searchErr)
+	}
+	return err
+}
+
+// findFilledAtSlot searches in the snapshot that the slot's creation has exported, which takes another connection and ends
+// with the replication connection. Failing that, it searches the present rows. They include every row that dropping
+// the slot could save, and if there are none, the drop would only lose the events of rows that writers have since deleted.
+func (s *Session) findFilledAtSlot(ctx context.Context, f *Facts, exported string) ([]dbstate.Name, error) {
 	filled, err := pgsession.Query(ctx, s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) ([]dbstate.Name, error) {
 		if err := replication.BeginReading(ctx, conn, exported); err != nil {
 			return nil, err
@@ -70,28 +96,24 @@ func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl
 		return f.findFilled(ctx, conn)
 	})
 	if err == nil {
-		err = progress.RequireSnapshotMode(filled)
+		return filled, nil
 	}
-	if err == nil {
-		return nil
-	}
-	if dropErr := s.dropNewSlot(ctx, at); dropErr != nil {
-		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
-			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
-	}
-	return err
+	err = s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return search.Run(ctx, conn, func(ctx context.Context) (err error) {
+			filled, err = f.findFilled(ctx, conn)
+			return err
+		})
+	})
+	return filled, err
 }
 
-// dropNewSlot undoes the slot's creation. The session's own connection was idle during that, and may have been closed.
-// It comes first all the same, because the role may have no connection to spare.
-func (s *Session) dropNewSlot(ctx context.Context, at pglogrepl.LSN) error {
-	drop := func(ctx context.Context, conn *pgx.Conn) error {
-		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
-	}
+// onEitherConnection calls do with the session's own connection, and with a new one if that fails. The own one was idle
+// during the slot's creation, and may have been closed. It comes first, because the role may have no connection to spare.
+func (s *Session) onEitherConnection(ctx context.Context, do func(context.Context, *pgx.Conn) error) error {
 	own, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if drop(own, s.sql) == nil {
+	if do(own, s.sql) == nil {
 		return nil
 	}
-	return pgsession.WithConn(ctx, s.cfg.Dial, readTimeout, drop)
+	return pgsession.WithConn(ctx, s.cfg.Dial, readTimeout, do)
 }

@@ -129,3 +129,25 @@ func TestFirstStartOutlastsAConnectionLimitWhileItsSlotIsCreated(t *testing.T) {
 	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT -1`)
 	r.relay.MustEnd(t, 2, choice...)
 }
+
+// The slot already holds the events of writers that delete their rows, so it must not be dropped without need.
+func TestFirstStartKeepsItsSlotAtAConnectionLimitIfTheOutboxIsEmpty(t *testing.T) {
+	t.Parallel()
+	r := &rig{Deployment: deployment.Recommended(t, deployment.Config{Table: plainTable, FakeKafka: true})}
+	blocker := r.Connect()
+	if _, err := blocker.Exec(r.Context(), `BEGIN; SELECT pg_current_xact_id()`); err != nil {
+		t.Fatal(err)
+	}
+	r.relay = r.Relay().Listening(t)
+	r.Await(`SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walsender' AND wait_event = 'transactionid')`)
+	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT 1`)
+	if _, err := blocker.Exec(r.Context(), `COMMIT`); err != nil {
+		t.Fatal(err)
+	}
+	r.relay.Await(t, 0, "replication slot created; rows committed before it are not relayed")
+	r.Exec(r.InsertSQL() + `; DELETE FROM outbox`)
+
+	r.Exec(`ALTER ROLE outbox_relay CONNECTION LIMIT -1`)
+	r.relay.AwaitReady(t)
+	r.RequireDelivered()
+}
