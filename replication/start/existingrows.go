@@ -1,7 +1,6 @@
 package start
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,36 +59,37 @@ func (f *Facts) findFilled(ctx context.Context, conn *pgx.Conn) (filled []dbstat
 }
 
 // errSlotLeft ends a start, whose next step would be to stream the slot.
-var errSlotLeft = errors.New("drop it before the next start, which would otherwise skip those rows")
+var errSlotLeft = errors.New("if the outbox has unsent rows, drop it before the next start, which would otherwise skip them")
 
 // requireEmptyAtSlot repeats the search, because PostgreSQL creates a slot only after the open transactions have ended,
 // and their rows were invisible to the first search. If there are such rows, or no search succeeds, the slot is
 // dropped again, because the next start would stream it without asking.
 func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl.LSN, exported string) error {
-	ctx = context.WithoutCancel(ctx) // a shutdown must not leave the slot behind unchecked
-	filled, searchErr := s.findFilledAtSlot(ctx, f, exported)
-	err := cmp.Or(searchErr, progress.RequireSnapshotMode(filled))
+	filled, err := s.findFilledAtSlot(ctx, f, exported)
+	if err == nil {
+		err = progress.RequireSnapshotMode(filled)
+	}
 	if err == nil {
 		return nil
 	}
 	dropErr := s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
 	})
-	switch {
-	case dropErr != nil:
+	if dropErr != nil {
 		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
 			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
-	case searchErr != nil:
-		return fmt.Errorf("dropped the new replication slot %q, because the search for rows that it lacks failed: %w", s.cfg.Slot, searchErr)
 	}
+	s.report.Caution(fmt.Errorf("dropped the new replication slot %q, because snapshot.mode is not set and the slot may lack existing rows; "+
+		"the events of any rows that were deleted since its creation are not sent", s.cfg.Slot))
 	return err
 }
 
 // findFilledAtSlot searches in the snapshot that the slot's creation has exported, which takes another connection and ends
 // with the replication connection. Failing that, it searches the present rows. They include every row that dropping
 // the slot could save, and if there are none, the drop would only lose the events of rows that writers have since deleted.
+// A shutdown ends the retries but no search, so that it does not drop a slot without need.
 func (s *Session) findFilledAtSlot(ctx context.Context, f *Facts, exported string) ([]dbstate.Name, error) {
-	filled, err := pgsession.Query(ctx, s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) ([]dbstate.Name, error) {
+	filled, err := pgsession.Query(context.WithoutCancel(ctx), s.cfg.Dial, readTimeout, func(ctx context.Context, conn *pgx.Conn) ([]dbstate.Name, error) {
 		if err := replication.BeginReading(ctx, conn, exported); err != nil {
 			return nil, err
 		}
@@ -98,18 +98,25 @@ func (s *Session) findFilledAtSlot(ctx context.Context, f *Facts, exported strin
 	if err == nil {
 		return filled, nil
 	}
-	err = s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return search.Run(ctx, conn, func(ctx context.Context) (err error) {
-			filled, err = f.findFilled(ctx, conn)
-			return err
+	retrying, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		err := s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+			return search.Run(ctx, conn, func(ctx context.Context) (err error) {
+				filled, err = f.findFilled(ctx, conn)
+				return err
+			})
 		})
-	})
-	return filled, err
+		if err == nil || errclass.Of(err) != errclass.Transient || takeoverBackoff.Wait(retrying, attempt) != nil {
+			return filled, err
+		}
+	}
 }
 
 // onEitherConnection calls do with the session's own connection, and with a new one if that fails. The own one was idle
 // during the slot's creation, and may have been closed. It comes first, because the role may have no connection to spare.
 func (s *Session) onEitherConnection(ctx context.Context, do func(context.Context, *pgx.Conn) error) error {
+	ctx = context.WithoutCancel(ctx) // a shutdown must not leave the slot behind unchecked
 	own, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if do(own, s.sql) == nil {

@@ -1,8 +1,13 @@
 package start_test
 
 import (
+	"context"
+	"errors"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -10,6 +15,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
@@ -39,6 +45,17 @@ func disturbedFirstStart(t *testing.T, db *pgtest.DB, disturb func()) start.Conf
 	return cfg
 }
 
+// openUntilItStreams starts twice, because the first start may have lost its connections.
+func openUntilItStreams(t *testing.T, cfg start.Config) {
+	t.Helper()
+	if session, err := open(t, cfg); err == nil {
+		session.Close()
+	} else if errclass.Of(err) != errclass.Transient {
+		t.Fatal(err)
+	}
+	mustOpen(t, cfg)
+}
+
 func TestNewSlotIsKeptIfItsSnapshotHasEndedAndTheOutboxIsEmpty(t *testing.T) {
 	t.Parallel()
 	for name, faults := range map[string][]string{
@@ -54,15 +71,60 @@ func TestNewSlotIsKeptIfItsSnapshotHasEndedAndTheOutboxIsEmpty(t *testing.T) {
 					db.Exec(t, fault)
 				}
 			})
-			if session, err := open(t, cfg); err == nil {
-				session.Close()
-			} else if errclass.Of(err) != errclass.Transient {
-				t.Fatal(err)
-			}
-			mustOpen(t, cfg)
+			openUntilItStreams(t, cfg)
 			wantWaiting(t, db, "1")
 		})
 	}
+}
+
+func TestNewSlotOutlastsAShortOutage(t *testing.T) {
+	t.Parallel()
+	db := pgtest.NewDB(t)
+	var refusals atomic.Int32
+	cfg := disturbedFirstStart(t, db, func() {
+		db.Exec(t, writeAndDeleteSQL)
+		db.Exec(t, endExportSQL)
+		db.Exec(t, endOwnSQL)
+		refusals.Store(4)
+	})
+	connect := cfg.Connect
+	cfg.Connect = func() (*pgx.ConnConfig, error) {
+		conn, err := connect()
+		if err == nil && refusals.Add(-1) >= 0 {
+			conn.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+			}
+		}
+		return conn, err
+	}
+	openUntilItStreams(t, cfg)
+	wantWaiting(t, db, "1")
+}
+
+// warnings is a Reporter that remembers its cautions.
+type warnings struct {
+	*events
+	text string
+}
+
+func (w *warnings) Caution(risk error) { w.text += risk.Error() }
+
+// requireLoudDrop runs a start that must fail, drop its new slot and warn of that. It returns the start's error.
+func requireLoudDrop(ctx context.Context, t *testing.T, db *pgtest.DB, cfg start.Config) error {
+	t.Helper()
+	warned := &warnings{events: newEvents()}
+	session, err := start.Open(ctx, cfg, &start.Memory{}, warned)
+	if err == nil {
+		session.Close()
+		t.Fatal("the start succeeded")
+	}
+	if scan[bool](t, db, hasSlotSQL) {
+		t.Error("the slot is left, so the next start would not check it")
+	}
+	if !strings.Contains(warned.text, "dropped the new replication slot") {
+		t.Errorf("the warnings are %q, want one about the drop", warned.text)
+	}
+	return err
 }
 
 func TestNewSlotIsDroppedIfItsSnapshotHasEndedAndTheOutboxHasRows(t *testing.T) {
@@ -72,29 +134,25 @@ func TestNewSlotIsDroppedIfItsSnapshotHasEndedAndTheOutboxHasRows(t *testing.T) 
 		db.Exec(t, `INSERT INTO outbox VALUES (1)`)
 		db.Exec(t, endExportSQL)
 	})
-	if _, err := open(t, cfg); errclass.Reason(err) != progress.AboutExistingRows {
+	if err := requireLoudDrop(within(t), t, db, cfg); errclass.Reason(err) != progress.AboutExistingRows {
 		t.Errorf("got %v, want a request for snapshot.mode", err)
-	}
-	if scan[bool](t, db, hasSlotSQL) {
-		t.Error("the slot is left, so the next start would not ask")
 	}
 }
 
-func TestNewSlotThatCannotBeCheckedIsDroppedLoudly(t *testing.T) {
+func TestStopDropsANewSlotThatCannotBeChecked(t *testing.T) {
 	t.Parallel()
-	db := pgtest.NewDB(t)
+	db := pgtest.CreateDB(t, pgtest.New(t, pgserver.Config{})) // the open transaction blocks all slots of a server
 	locker := db.Connect(t)
+	ctx, stop := context.WithCancel(within(t))
+	defer stop()
 	cfg := disturbedFirstStart(t, db, func() {
 		db.Exec(t, endExportSQL)
 		if _, err := locker.Exec(t.Context(), `BEGIN; LOCK outbox`); err != nil {
 			t.Error(err)
 		}
+		stop()
 	})
-	_, err := open(t, cfg)
-	if err == nil || errclass.Of(err) != errclass.Transient || !strings.Contains(err.Error(), "dropped the new replication slot") {
-		t.Errorf("got %v, want a transient error that mentions the drop", err)
-	}
-	if scan[bool](t, db, hasSlotSQL) {
-		t.Error("the slot is left, so the next start would not check it")
+	if err := requireLoudDrop(ctx, t, db, cfg); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the stop as the cause", err)
 	}
 }
