@@ -80,7 +80,7 @@ func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl
 			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
 	}
 	s.report.Caution(fmt.Errorf("dropped the new replication slot %q, because snapshot.mode is not set and the slot may lack existing rows; "+
-		"the events of any rows that were deleted since its creation are not sent", s.cfg.Slot))
+		"any rows that were written and deleted since its creation are not sent: %w", s.cfg.Slot, err))
 	return err
 }
 

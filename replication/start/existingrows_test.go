@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -20,13 +19,26 @@ import (
 )
 
 const (
-	hasSlotSQL = `SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = current_database())`
-	// The snapshot that a slot's creation exports ends with the replication connection.
-	endExportSQL = `SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'walsender'`
-	endOwnSQL    = `SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity
-		WHERE datname = current_database() AND backend_type = 'client backend' AND starts_with(application_name, 'relay under test')`
+	hasSlotSQL        = `SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = current_database())`
 	writeAndDeleteSQL = `INSERT INTO outbox VALUES (1); DELETE FROM outbox`
 )
+
+// backendType is a value of pg_stat_activity.backend_type.
+type backendType string
+
+const (
+	walsender backendType = "walsender" // the snapshot that a slot's creation exports ends with it
+	client    backendType = "client backend"
+)
+
+// terminate ends the relay's connection of that type.
+func terminate(t *testing.T, db *pgtest.DB, backend backendType) {
+	t.Helper()
+	if !scan[bool](t, db, `SELECT coalesce(bool_or(pg_terminate_backend(pid, 30000)), false) FROM pg_stat_activity
+		WHERE datname = current_database() AND backend_type = $1 AND starts_with(application_name, 'relay under test')`, string(backend)) {
+		t.Fatalf("terminated no %s of the relay", backend)
+	}
+}
 
 // disturbedFirstStart leaves snapshot.mode unset, and calls disturb between the slot's creation and the search for rows that it lacks.
 func disturbedFirstStart(t *testing.T, db *pgtest.DB, disturb func()) start.Config {
@@ -58,17 +70,17 @@ func openUntilItStreams(t *testing.T, cfg start.Config) {
 
 func TestNewSlotIsKeptIfItsSnapshotHasEndedAndTheOutboxIsEmpty(t *testing.T) {
 	t.Parallel()
-	for name, faults := range map[string][]string{
-		"replication connection ends": {endExportSQL},
-		"both connections end":        {endExportSQL, endOwnSQL},
+	for name, backends := range map[string][]backendType{
+		"replication connection ends": {walsender},
+		"both connections end":        {walsender, client},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := pgtest.NewDB(t)
 			cfg := disturbedFirstStart(t, db, func() {
 				db.Exec(t, writeAndDeleteSQL)
-				for _, fault := range faults {
-					db.Exec(t, fault)
+				for _, backend := range backends {
+					terminate(t, db, backend)
 				}
 			})
 			openUntilItStreams(t, cfg)
@@ -80,19 +92,19 @@ func TestNewSlotIsKeptIfItsSnapshotHasEndedAndTheOutboxIsEmpty(t *testing.T) {
 func TestNewSlotOutlastsAShortOutage(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewDB(t)
-	var refusals atomic.Int32
+	var failures atomic.Int32
 	cfg := disturbedFirstStart(t, db, func() {
 		db.Exec(t, writeAndDeleteSQL)
-		db.Exec(t, endExportSQL)
-		db.Exec(t, endOwnSQL)
-		refusals.Store(4)
+		terminate(t, db, walsender)
+		terminate(t, db, client)
+		failures.Store(4)
 	})
 	connect := cfg.Connect
 	cfg.Connect = func() (*pgx.ConnConfig, error) {
 		conn, err := connect()
-		if err == nil && refusals.Add(-1) >= 0 {
-			conn.DialFunc = func(context.Context, string, string) (net.Conn, error) {
-				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+		if err == nil && failures.Add(-1) >= 0 {
+			conn.LookupFunc = func(_ context.Context, host string) ([]string, error) {
+				return nil, &net.DNSError{Err: "server misbehaving", Name: host, IsTemporary: true}
 			}
 		}
 		return conn, err
@@ -132,7 +144,7 @@ func TestNewSlotIsDroppedIfItsSnapshotHasEndedAndTheOutboxHasRows(t *testing.T) 
 	db := pgtest.NewDB(t)
 	cfg := disturbedFirstStart(t, db, func() {
 		db.Exec(t, `INSERT INTO outbox VALUES (1)`)
-		db.Exec(t, endExportSQL)
+		terminate(t, db, walsender)
 	})
 	if err := requireLoudDrop(within(t), t, db, cfg); errclass.Reason(err) != progress.AboutExistingRows {
 		t.Errorf("got %v, want a request for snapshot.mode", err)
@@ -146,7 +158,7 @@ func TestStopDropsANewSlotThatCannotBeChecked(t *testing.T) {
 	ctx, stop := context.WithCancel(within(t))
 	defer stop()
 	cfg := disturbedFirstStart(t, db, func() {
-		db.Exec(t, endExportSQL)
+		terminate(t, db, walsender)
 		if _, err := locker.Exec(t.Context(), `BEGIN; LOCK outbox`); err != nil {
 			t.Error(err)
 		}
