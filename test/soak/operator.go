@@ -138,7 +138,9 @@ func (r *round) checkMode(ctx context.Context) error {
 		if exists, err := hasProgressTable(ctx, conn); !exists {
 			return err
 		}
-		return conn.QueryRow(ctx, `SELECT max(mode) FROM outbox_relay WHERE name <> $1`, r.secondName()).Scan(&mode)
+		// A slot row always says replication, so it counts only while the outboxes have no rows of their own.
+		return conn.QueryRow(ctx, `SELECT coalesce(max(mode) FILTER (WHERE name = $1), max(mode)) FROM outbox_relay WHERE name <> $2`,
+			r.name, r.secondName()).Scan(&mode)
 	})
 	if err == nil && mode != r.mode() {
 		err = fmt.Errorf("the recorded mode is still %s", mode)
