@@ -58,7 +58,7 @@ func (r *rig) awaitLeader(t *testing.T, mode string, relays [2]*proctest.Relay) 
 	t.Helper()
 	wait.Until(t, patience, "one relay leads with "+mode, func(ctx context.Context) error {
 		relays[0], relays[1] = relays[1], relays[0]
-		recorded := scalar[string](t, r, `SELECT '-mode=' || mode FROM outbox_relay`)
+		recorded := scalar[string](t, r, `SELECT '-mode=' || mode FROM outbox_relay WHERE outbox = 'outbox'::regclass`)
 		leader, leaderErr := relays[0].Status(ctx)
 		standby, standbyErr := relays[1].Status(ctx)
 		if recorded != mode || !leader.Ready || standby.State != "waiting_for_slot" {
@@ -84,7 +84,7 @@ func TestStandbyTakesOverAfterModeSwitch(t *testing.T) {
 				if _, err := writer.Exec(t.Context(), `BEGIN; LOCK outbox IN ROW EXCLUSIVE MODE`); err != nil {
 					t.Fatal(err)
 				}
-				oldMode := scalar[string](t, r, `SELECT '-mode=' || mode FROM outbox_relay`)
+				oldMode := scalar[string](t, r, `SELECT '-mode=' || mode FROM outbox_relay WHERE outbox = 'outbox'::regclass`)
 				for _, restarted := range steps {
 					for _, i := range restarted {
 						relays[i].Stop(t)

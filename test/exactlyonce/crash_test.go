@@ -213,7 +213,7 @@ func (r *rig) awaitMode(t *testing.T, mode string) {
 	conn := r.db.Connect(t)
 	wait.Until(t, waitTimeout, "mode "+mode, func(ctx context.Context) error {
 		var recorded string
-		if err := conn.QueryRow(ctx, `SELECT mode FROM outbox_relay`).Scan(&recorded); err != nil || recorded == mode {
+		if err := conn.QueryRow(ctx, `SELECT mode FROM outbox_relay WHERE name = $1`, r.name).Scan(&recorded); err != nil || recorded == mode {
 			return err
 		}
 		return fmt.Errorf("it is %s", recorded)

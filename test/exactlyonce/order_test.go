@@ -73,7 +73,7 @@ func (r *rig) awaitDone(t *testing.T, position int) {
 	conn := r.db.Connect(t)
 	wait.Until(t, waitTimeout, "the stored progress", func(ctx context.Context) error {
 		var done int
-		if err := conn.QueryRow(ctx, `SELECT done FROM outbox_relay`).Scan(&done); err != nil || done >= position {
+		if err := conn.QueryRow(ctx, `SELECT done FROM outbox_relay WHERE name = $1`, r.name).Scan(&done); err != nil || done >= position {
 			return err
 		}
 		return fmt.Errorf("it is at %d", done)
