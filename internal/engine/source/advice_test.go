@@ -14,14 +14,15 @@ import (
 
 func TestIncidentMessages(t *testing.T) {
 	t.Parallel()
-	unreadable := fmt.Errorf(`read from slot "outbox_relay": %w`, &replication.AdvanceError{Procedure: &repair.Procedure{
+	var advance error = &replication.AdvanceError{Procedure: &repair.Procedure{
 		Cause: errors.New("a row is too large"),
 		Steps: []repair.Step{
 			repair.Do("Stop all relays of this slot"),
 			repair.Run("To move the slot past the transaction", "SELECT pg_replication_slot_advance('outbox_relay', '0/101')"),
 		},
 		Link: repair.UndecodableSlotGuide,
-	}})
+	}}
+	unreadable := fmt.Errorf(`read from slot "outbox_relay": %w`, advance)
 	complete := func(session *checkpoint.Session, recovers bool) error {
 		s := &stream{progress: session, settings: Settings{Recover: recovers}}
 		s.settings.Replication.Slot = "outbox_relay"
