@@ -4,7 +4,7 @@
 #   docker build --build-arg VERSION=$(bash deploy/packaging/version.sh) -t outbox-relay .
 
 # The toolchain runs on the builder's own platform and compiles for the target's, which is faster than emulating it.
-FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
+FROM --platform=$BUILDPLATFORM golang:1.27-bookworm AS build
 WORKDIR /src
 
 # The modules change less often than the code, so they are a layer of their own.

@@ -30,7 +30,7 @@ jobs:
           fetch-depth: 0 # earlier releases are built from the history
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
           check-latest: true
       - uses: ./.github/actions/servers
         with:

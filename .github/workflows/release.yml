@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26.x"
+          go-version: "1.27.x"
           check-latest: true
       - uses: anchore/sbom-action/download-syft@v0
       - name: Check that the tag matches the chart

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlclark/regexp2"
+	"github.com/dlclark/regexp2/v2"
 )
 
 // matchLimit is how long backtracking may take for one text. A nested quantifier can
@@ -110,7 +110,8 @@ func (e linearEngine) replaceFirst(text, template string) (string, error) {
 type backtrackingEngine struct{ *regexp2.Regexp }
 
 func backtracking(pattern string, limit time.Duration) (engine, error) {
-	re, err := regexp2.Compile(pattern, regexp2.RE2)
+	// Only the time is limited. The default limit of the stack would fail a long text that matches quickly.
+	re, err := regexp2.Compile(pattern, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(-1))
 	if err != nil {
 		return nil, err
 	}

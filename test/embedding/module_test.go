@@ -49,7 +49,7 @@ func newModule(t *testing.T, file, source string) (dir string) {
 	must(t, err)
 	dir = t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module example.com/shop\n\ngo 1.26.0\n\nrequire " + module + " v0.0.0\n\nreplace " + module + " => " + checkout + "\n",
+		"go.mod": "module example.com/shop\n\ngo 1.27.0\n\nrequire " + module + " v0.0.0\n\nreplace " + module + " => " + checkout + "\n",
 		"go.sum": read(t, "../../go.sum"),
 		file:     source,
 	} {

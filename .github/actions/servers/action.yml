@@ -10,7 +10,7 @@ runs:
     - uses: actions/setup-java@v4
       with:
         distribution: temurin
-        java-version: "17"
+        java-version: "25"
     - uses: actions/cache@v4
       with:
         path: ~/.cache/outbox-relay-test

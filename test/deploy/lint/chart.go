@@ -1,12 +1,14 @@
 package lint
 
 import (
+	"context"
 	"regexp"
 	"strings"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
 )
 
 var documentSeparator = regexp.MustCompile(`(?m)^---$`)
@@ -20,15 +22,15 @@ func Render(dir, release string, valuesFile []byte) (objects []string, err error
 	if err := chart.Validate(); err != nil {
 		return nil, err
 	}
-	values, err := chartutil.ReadValues(valuesFile)
+	values, err := common.ReadValues(valuesFile)
 	if err != nil {
 		return nil, err
 	}
-	all, err := chartutil.ToRenderValues(chart, values, chartutil.ReleaseOptions{Name: release, Namespace: "shop", IsInstall: true}, nil)
+	all, err := util.ToRenderValues(chart, values, common.ReleaseOptions{Name: release, Namespace: "shop", IsInstall: true}, nil)
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.Engine{Strict: true}.Render(chart, all)
+	files, err := engine.Engine{Strict: true}.RenderWithContext(context.Background(), chart, all)
 	if err != nil {
 		return nil, err
 	}

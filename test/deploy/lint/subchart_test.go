@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
+	"helm.sh/helm/v4/pkg/engine"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
@@ -21,14 +24,14 @@ func renderFiles(t *testing.T, dir, valuesFile string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	values, err := chartutil.ReadValues([]byte(valuesFile))
+	values, err := common.ReadValues([]byte(valuesFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := chartutil.ProcessDependenciesWithMerge(chart, values); err != nil {
+	if err := chartutil.ProcessDependencies(chart, values); err != nil {
 		t.Fatal(err)
 	}
-	all, err := chartutil.ToRenderValues(chart, values, chartutil.ReleaseOptions{Name: "shop", Namespace: "shop", IsInstall: true}, nil)
+	all, err := util.ToRenderValues(chart, values, common.ReleaseOptions{Name: "shop", Namespace: "shop", IsInstall: true}, nil)
 	if err != nil {
 		t.Fatalf("%s: %v", valuesFile, err)
 	}
@@ -135,7 +138,7 @@ func checkSelectors(t *testing.T, m *manifests, all []*manifests) {
 		}
 	}
 	for label, value := range pod.Labels {
-		if problems := validation.IsValidLabelValue(value); len(problems) > 0 {
+		if problems := content.IsLabelValue(value); len(problems) > 0 {
 			t.Errorf("%s: label %s: %v", name, label, problems)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 const (
 	// version must be 4.1.4 or later, which replaces an invalidated permanent slot.
-	version = "4.1.5"
+	version = "4.1.6"
 
 	postgresMajor = 18
 	// oldestMajor is the first version with failover slots.
