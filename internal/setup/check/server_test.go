@@ -66,7 +66,7 @@ func TestNoConnection(t *testing.T) {
 	for dsn, b := range map[string]broken{
 		"postgres://u@" + freeport.Refusing(t) + "/d":                 {name: "refused", message: "refused", code: 1},
 		strings.Replace(server.DSN("postgres"), "right", "geheim", 1): {name: "wrong password", message: "password authentication failed", code: 1},
-		server.DSN("nothing"):                                         {name: "no such database", message: "does not exist", code: 2},
+		server.DSN("nothing"): {name: "no such database", message: "does not exist", code: 2},
 	} {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
