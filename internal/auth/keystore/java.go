@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
@@ -56,14 +57,35 @@ func loadJKS(data []byte, password Password) (jks.KeyStore, error) {
 	if err != nil {
 		return store, &PasswordError{Err: err}
 	}
-	switch err := store.Load(bytes.NewReader(data), secret); {
-	case err == nil:
-	case !strings.Contains(err.Error(), "invalid digest"): // The library has no sentinel for it.
-		return store, fmt.Errorf("corrupt JKS store: %w", err)
-	case password != nil:
+	reader := bytes.NewReader(data)
+	err = store.Load(reader, secret)
+	if isDigestError(err) && password == nil {
+		withoutTrailer := data[:len(data)-reader.Len()]
+		err = store.Load(bytes.NewReader(signedWithoutPassword(withoutTrailer)), nil)
+	}
+	switch {
+	case isDigestError(err):
 		return store, &PasswordError{Err: password.rejection()}
+	case err != nil:
+		return store, fmt.Errorf("corrupt JKS store: %w", err)
 	}
 	return store, nil
+}
+
+// isDigestError reads the error's text, because the library has no sentinel for it.
+func isDigestError(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "invalid digest")
+}
+
+// jksDigestSalt is the fixed text that the JKS format hashes between the password and the content.
+const jksDigestSalt = "Mighty Aphrodite"
+
+// signedWithoutPassword returns a copy of a store whose final digest is that of an empty password. The library loads no
+// entry from a store whose digest it cannot verify.
+func signedWithoutPassword(store []byte) []byte {
+	content := store[:len(store)-sha1.Size]
+	digest := sha1.Sum(slices.Concat([]byte(jksDigestSalt), content))
+	return slices.Concat(content, digest[:])
 }
 
 // trustedInJKS returns what Java trusts: certificate entries and the leaves of key entries.

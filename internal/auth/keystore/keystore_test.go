@@ -67,6 +67,9 @@ func TestTrustStoreFormats(t *testing.T) {
 		t.Run(name, func(t *testing.T) { checkTrusted(t, fixture(t, name), correct.Store) })
 	}
 	t.Run("JKS without a password", func(t *testing.T) { checkTrusted(t, fixture(t, "trust.jks"), nil) })
+	t.Run("JKS without a password, with a final newline", func(t *testing.T) {
+		checkTrusted(t, append(fixture(t, "trust.jks"), '\n'), nil)
+	})
 }
 
 var keyFiles = []string{
