@@ -124,9 +124,15 @@ func (t *translator) parseTerm() (string, error) {
 	case t.accept("?"):
 		return term + "?", nil
 	case t.accept("+"): // possessive
-		return t.withBacktracking("(?>" + term + ")"), nil
+		return t.withBacktracking(atomic(term)), nil
 	}
 	return term, nil
+}
+
+// atomic returns a group that is never backtracked into. It ends with an assertion that always holds, because regexp2 2.21
+// would otherwise merge a quantifier after the group with a loop inside it, and read (?>a+)? as (?>a*).
+func atomic(body string) string {
+	return "(?:(?>" + body + ")(?!(?!)))"
 }
 
 func (t *translator) withBacktracking(output string) string {
@@ -182,6 +188,9 @@ func (t *translator) parseGroup() (string, error) {
 	body, err := t.parseAlternatives()
 	if err == nil && !t.accept(")") {
 		err = errors.New("missing closing )")
+	}
+	if opening == "(?>" {
+		return atomic(body), err
 	}
 	return opening + body + ")", err
 }
