@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 // composeFile is what this test reads of docker-compose.yml; that the file is valid as a whole is checked by the module lint with

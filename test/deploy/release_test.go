@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/need"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	gocmp "github.com/google/go-cmp/cmp"
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/helm"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
 )
@@ -18,7 +18,6 @@ var (
 	errTemplate = errors.New("this looks like a template that has not been rendered; pass the output of helm template")
 	errTree     = errors.New("nested Debezium Server options are not supported; pass application.properties, which Debezium's operator stores in a ConfigMap")
 	errNothing  = errors.New("no connector configuration found; export one from Kafka Connect with GET /connectors/NAME, or write the relay's own options as name=value")
-	errYAML     = errors.New("invalid YAML; check its indentation and quotes")
 	errComment  = errors.New("a semicolon does not start a comment in a properties file, so Java reads it as part of a key; remove it, or use #")
 )
 
@@ -112,6 +111,7 @@ func (f *finder) readYAML(content []byte, offset int) {
 }
 
 var (
+	yamlLine    = regexp.MustCompile(`line \d+: `)
 	pastedSpace = regexp.MustCompile(`(?m)^[ -]*(?:[\w./-]+: *)?\x{a0}`)
 	codeFence   = regexp.MustCompile("(?m)^```")
 	tabIndent   = regexp.MustCompile(`(?m)^ *\t`)
@@ -134,23 +134,7 @@ func explainYAML(err error, content []byte) error {
 	if line := lineOf(tabIndent, content); line > 0 {
 		return fmt.Errorf("line %d: invalid YAML: indent with spaces, not tabs", line)
 	}
-	if line := faultyLine(err); line > 0 {
-		return fmt.Errorf("line %d: %w", line, errYAML)
-	}
-	return errYAML
-}
-
-// faultyLine returns the line to correct for a YAML error, or 0. For an unfinished token, such as a string without its
-// closing quote, that is where the token begins, because the scanner notices the fault only further down.
-func faultyLine(err error) int {
-	fault, ok := errors.AsType[*yaml.LoadError](err)
-	if !ok {
-		return 0
-	}
-	if fault.Stage == yaml.ScannerStage && fault.ContextMark.Line > 0 {
-		return fault.ContextMark.Line
-	}
-	return fault.Mark.Line
+	return fmt.Errorf("%sinvalid YAML; check its indentation and quotes", yamlLine.FindString(err.Error()))
 }
 
 // shift makes the lines of a text within a file those of the file.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 // jsonReader builds the tree that the YAML parser would. That parser itself rejects valid
@@ -86,6 +86,9 @@ func checkJSON(content []byte) error {
 		return nil
 	}
 	at := min(max(int(syntax.Offset), 1), len(content)) - 1
+	for !utf8.RuneStart(content[at]) { // The offset follows the whole character.
+		at--
+	}
 	line = 1 + bytes.Count(content[:at], []byte("\n"))
 	if strings.Contains(syntax.Error(), "max depth") { // encoding/json's own, higher limit
 		return fmt.Errorf("line %d: %w", line, errTooDeep)

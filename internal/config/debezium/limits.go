@@ -3,7 +3,7 @@ package debezium
 import (
 	"fmt"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 // Together with textfile.MaxSize these limits keep the cost of an import linear in its input.
