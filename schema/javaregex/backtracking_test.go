@@ -38,3 +38,16 @@ func TestQuantifiedAtomicGroups(t *testing.T) {
 		}
 	}
 }
+
+// Unless the engine merges the two alternatives into one class, it tries both for each character.
+func TestOverlappingAlternativesDoNotTimeOut(t *testing.T) {
+	for _, pattern := range []string{`(?!tmp)(\w|[^.])+\.outbox`, `(?!tmp)(.|\D)+\.dlq`, `(?s)(?!tmp)(.|\w)+\.dlq`} {
+		re, err := Compile(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if matches, err := re.Matches("archive_of_the_customer_order_lines_of_last_year.events"); err != nil || matches {
+			t.Errorf("%s: got %t, %v; want false", pattern, matches, err)
+		}
+	}
+}

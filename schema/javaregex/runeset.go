@@ -82,6 +82,12 @@ func (s runeSet) foldCase() runeSet {
 	return s.union(variants)
 }
 
+// The characters on either side of the UTF-16 surrogates.
+const (
+	beforeSurrogates = '\uD7FF'
+	afterSurrogates  = '\uE000'
+)
+
 // String returns the set as a character class that both engines accept.
 func (s runeSet) String() string {
 	if len(s) == 0 {
@@ -90,6 +96,12 @@ func (s runeSet) String() string {
 	var class strings.Builder
 	for _, r := range s {
 		class.WriteString(escapeRune(r.low))
+		// regexp2 reads a class with one gap as a negated class, which it does not merge with other alternatives, so
+		// (\w|[^.])+ would take exponential time. The surrogates, which no text contains, make a second gap.
+		everything := r.low == 0 && r.high == unicode.MaxRune
+		if r.low < beforeSurrogates && r.high > afterSurrogates && !everything {
+			class.WriteString("-" + escapeRune(beforeSurrogates) + escapeRune(afterSurrogates))
+		}
 		if r.high > r.low {
 			class.WriteString("-" + escapeRune(r.high))
 		}
