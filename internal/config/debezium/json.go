@@ -93,8 +93,13 @@ func checkJSON(content []byte) error {
 	if strings.Contains(syntax.Error(), "max depth") { // encoding/json's own, higher limit
 		return fmt.Errorf("line %d: %w", line, errTooDeep)
 	}
+	if strings.Contains(syntax.Error(), "unexpected end") {
+		return fmt.Errorf("line %d: invalid JSON%s", line, truncatedJSON)
+	}
 	return fmt.Errorf("line %d: invalid JSON%s", line, jsonCause(content[:at], content[at:]))
 }
+
+const truncatedJSON = ": the file is truncated, or its brackets do not match"
 
 func jsonCause(before, rest []byte) string {
 	before = bytes.TrimSpace(before)
@@ -113,7 +118,7 @@ func jsonCause(before, rest []byte) string {
 	case first == '\u00a0':
 		return ": replace the non-breaking spaces with spaces"
 	case len(bytes.TrimSpace(rest)) <= 1:
-		return ": the file is truncated, or its brackets do not match"
+		return truncatedJSON
 	}
 	return ""
 }
