@@ -190,6 +190,9 @@ func runWith(t *testing.T, cfg polling.Config, report polling.Reporter, h replic
 	t.Cleanup(func() {
 		cancel()
 		<-r.done
+		if t.Failed() {
+			t.Logf("Run returned: %v", r.err)
+		}
 		source.Close() //nolint:errcheck // the test may have ended it
 	})
 	return r
