@@ -48,6 +48,8 @@ type SlotRecord struct {
 	FirstStart bool
 	// SnapshotUnfinished reports that a snapshot has begun and is not acknowledged.
 	SnapshotUnfinished bool
+	// UndecidedSlot is the position of a new slot that may lack existing rows, or 0. See Store.MarkUndecided.
+	UndecidedSlot pglogrepl.LSN
 	// Checkpointed reports that slot recovery has a position to start from.
 	Checkpointed bool
 	// Limit is the position beyond which no relay has confirmed the slot, or 0 if that is unknown.
@@ -103,9 +105,10 @@ func (s Store) LoadSlotRecord(ctx context.Context, conn *pgx.Conn) (r SlotRecord
 		return conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_and(fresh AND name <> $1), false), coalesce(bool_or(state -> 'snapshot_unfinished' = 'true'), false),
 				coalesce(bool_or(NOT fresh AND start_position IS NOT NULL), false),
 				coalesce(CASE WHEN bool_and(strpos(owner, $2) > 0) IS NOT false THEN max(CASE WHEN owner IS NULL THEN filter_until ELSE slot_seen END) END, '0/0')::text,
-				coalesce(max(owner), ''), EXISTS (SELECT FROM `+s.Table.SQL()+` WHERE name IN ($1, $3))
+				coalesce(max(owner), ''), EXISTS (SELECT FROM `+s.Table.SQL()+` WHERE name IN ($1, $3)),
+				coalesce(max(state ->> 'undecided_slot'), '0/0')
 			FROM `+s.Table.SQL()+` WHERE `+s.slotRowsSQL(), s.Relay, historyMarker, SlotRowName(s.Relay)).
-			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &r.owner, &registered)
+			Scan(&r.Writable, &r.FirstStart, &r.SnapshotUnfinished, &r.Checkpointed, &r.Limit, &r.owner, &registered, &r.UndecidedSlot)
 	})
 	if err != nil {
 		return SlotRecord{}, fmt.Errorf("read %s: %w", s.Table, err)

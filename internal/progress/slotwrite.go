@@ -77,6 +77,13 @@ func (s Store) AcceptSlot(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN,
 		owner = `+pgsession.Literal(StreamOwner("snapshot", h))+`, lease_until = '-infinity' WHERE `+s.slotRowsSQL())
 }
 
+// MarkUndecided sets SlotRecord.UndecidedSlot. The mark needs no removal, because it counts only while the slot is
+// at that position and has no limit.
+func (s Store) MarkUndecided(ctx context.Context, conn *pgx.Conn, at pglogrepl.LSN) error {
+	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = coalesce(state, '{}') || jsonb_build_object('undecided_slot', `+
+		pgsession.Literal(at.String())+`) WHERE `+s.slotRowsSQL())
+}
+
 // BeginSnapshot sets SlotRecord.SnapshotUnfinished.
 func (s Store) BeginSnapshot(ctx context.Context, conn *pgx.Conn) error {
 	return s.exec(ctx, conn, `UPDATE `+s.Table.SQL()+` SET state = coalesce(state, '{}') || '{"snapshot_unfinished": true}' WHERE `+s.slotRowsSQL())

@@ -88,7 +88,7 @@ func Decide(cfg *Config, f *Facts, m *Memory) Decision {
 	j.tables()
 	j.note("progress", true, j.requireRecord())
 	j.slot()
-	if j.Slot == nil {
+	if j.Slot == nil || j.undecided() {
 		j.note(progress.AboutExistingRows, true, progress.RequireSnapshotMode(j.filled))
 	}
 	var mayNotStream error
@@ -250,7 +250,7 @@ func (j *judge) mayMakeSlot() error {
 // snapshotDue reports whether the slot cannot be streamed before a snapshot is relayed.
 func (j *judge) snapshotDue() bool {
 	requested := (j.cfg.Snapshot == Always || j.cfg.resends()) && !j.memory.Snapshotted
-	return j.cfg.Snapshot.wanted() && (j.Slot == nil || j.unfinishedSnapshot() || requested || j.replaces() || j.keepsMovedSlot())
+	return j.cfg.Snapshot.wanted() && (j.Slot == nil || j.undecided() || j.unfinishedSnapshot() || requested || j.replaces() || j.keepsMovedSlot())
 }
 
 // forgotten reports that the slot stands before what this process has confirmed: the server
@@ -356,6 +356,7 @@ func (f *Facts) after(cfg *Config, step Step, m *Memory) bool {
 		}
 	case ReadSnapshot:
 		f.Marker, f.record.SnapshotUnfinished, f.record.Limit, m.Snapshotted = nil, false, 0, true
+		f.record.UndecidedSlot = 0
 		if f.commentIs(cfg, commentSnapshot) {
 			return f.after(cfg, NoteSlot, m)
 		}

@@ -22,14 +22,21 @@ import (
 // search is the transaction of a search for the rows that exist now.
 var search = pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}
 
-// readFilled finds the outboxes that have rows, if the start would otherwise create a slot and pass over them.
+// undecided reports that the slot may lack existing rows, and that no start has yet sent them or passed over them.
+func (f *Facts) undecided() bool {
+	marked := f.record.UndecidedSlot
+	return marked != 0 && f.record.Limit == 0 && f.Slot != nil && !f.Slot.Active && pglogrepl.LSN(f.Slot.ConfirmedFlushLSN) == marked
+}
+
+// readFilled finds the outboxes that have rows, if the start would otherwise pass over them with a new or an undecided slot.
 func (s *Session) readFilled(ctx context.Context, f *Facts) error {
 	first := &judge{cfg: s.cfg, Facts: f, memory: new(Memory)}
-	if !s.cfg.SnapshotUnset || f.own() > 0 || first.mayMakeSlot() != nil {
+	createsSlot := f.own() == 0 && first.mayMakeSlot() == nil
+	if !s.cfg.SnapshotUnset || (!createsSlot && !f.undecided()) {
 		return nil
 	}
 	return search.Run(ctx, s.sql, func(ctx context.Context) (err error) {
-		if f.filled, err = f.findFilled(ctx, s.sql); f.filled == nil {
+		if f.filled, err = f.findFilled(ctx, s.sql); f.filled == nil || !createsSlot {
 			return err
 		}
 		// Another relay may just have created the slot, and the rows may be newer than that.
@@ -63,7 +70,7 @@ var errSlotLeft = errors.New("if the outbox has unsent rows, drop it before the 
 
 // requireEmptyAtSlot repeats the search, because PostgreSQL creates a slot only after the open transactions have ended,
 // and their rows were invisible to the first search. If there are such rows, or no search succeeds, the slot is
-// dropped again, because the next start would stream it without asking.
+// marked as undecided, so that the next start does not stream it without asking.
 func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl.LSN, exported string) error {
 	filled, err := s.findFilledAtSlot(ctx, f, exported)
 	if err == nil {
@@ -72,16 +79,27 @@ func (s *Session) requireEmptyAtSlot(ctx context.Context, f *Facts, at pglogrepl
 	if err == nil {
 		return nil
 	}
+	mark := func(ctx context.Context, conn *pgx.Conn) error { return s.cfg.store().MarkUndecided(ctx, conn, at) }
+	if !f.record.Writable || s.onEitherConnection(ctx, mark) != nil {
+		return s.dropNewSlot(ctx, at, err)
+	}
+	s.report.Caution(fmt.Errorf("kept the new replication slot %q, which may lack existing rows; it holds the later events and their WAL "+
+		"until a relay streams it, so drop it if you do not start the relay again: %w", s.cfg.Slot, err))
+	return err
+}
+
+// dropNewSlot is the last resort for a slot that can be neither streamed nor marked. It returns the start's error.
+func (s *Session) dropNewSlot(ctx context.Context, at pglogrepl.LSN, cause error) error {
 	dropErr := s.onEitherConnection(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return slotguard.Drop(ctx, conn, s.cfg.Slot, slotguard.JustCreatedAt(at))
 	})
 	if dropErr != nil {
 		return errclass.Human.Problem(progress.AboutExistingRows, "the new replication slot %q may lack rows (%s), and could not be dropped (%s); %w",
-			s.cfg.Slot, err.Error(), dropErr.Error(), errSlotLeft)
+			s.cfg.Slot, cause.Error(), dropErr.Error(), errSlotLeft)
 	}
 	s.report.Caution(fmt.Errorf("dropped the new replication slot %q, because snapshot.mode is not set and the slot may lack existing rows; "+
-		"any rows that were written and deleted since its creation are not sent: %w", s.cfg.Slot, err))
-	return err
+		"any rows that were written and deleted since its creation are not sent: %w", s.cfg.Slot, cause))
+	return cause
 }
 
 // findFilledAtSlot searches in the snapshot that the slot's creation has exported, which takes another connection and ends

@@ -152,7 +152,7 @@ func (s *Session) recordSnapshot(ctx context.Context, f *Facts) error {
 // It must follow BeginSnapshot, or a crash would leave a moved slot accepted and its skipped rows unsent. Its commit waits for
 // synchronous standbys after every commit that the slot has skipped, so the snapshot sees those.
 func (s *Session) acceptSlot(ctx context.Context, f *Facts) error {
-	created := f.Marker != nil && f.record.Limit == 0
+	created := (f.Marker != nil && f.record.Limit == 0) || f.undecided()
 	if !created && !s.cfg.resends() && !s.judge(f).keepsMovedSlot() {
 		return nil
 	}

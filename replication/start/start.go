@@ -39,7 +39,7 @@ type Config struct {
 	Progress dbstate.Name
 	// SlotIsTemporary says that slot.drop.on.stop is set, so that the slot has no continuity to record.
 	SlotIsTemporary bool
-	// SnapshotUnset says that snapshot.mode is not set. A slot is then created only while the outboxes are empty.
+	// SnapshotUnset says that snapshot.mode is not set. A new slot is then streamed only if the outboxes were empty.
 	SnapshotUnset bool
 
 	// Routable tells why rows of an outbox table, as the publication shows it, cannot be
