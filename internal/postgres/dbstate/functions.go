@@ -40,7 +40,7 @@ var (
 		{name: "pg_snapshot_xmin", arguments: noSnapshot, purpose: "find out which transactions have ended"},
 		{name: "pg_snapshot_xmax", arguments: noSnapshot, purpose: "find out which transactions have ended"},
 		{name: "pg_snapshot_xip", arguments: noSnapshot, purpose: "find out which transactions have ended"},
-		{name: "pg_sequence_last_value", arguments: "(SELECT NULL::regclass)", purpose: "notice new rows"},
+		{name: "pg_sequence_last_value", arguments: "(SELECT NULL::regclass)", purpose: "read the sequence of an outbox"},
 	}
 	// StreamFunctions are needed in replication mode.
 	StreamFunctions = []Function{
