@@ -134,7 +134,7 @@ func TestIdleTablesAreNotRewrittenAndStillExcludeOthers(t *testing.T) {
 type sequenceReads struct{ count atomic.Int64 }
 
 func (s *sequenceReads) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
-	if strings.Contains(query.SQL, "pg_sequence_last_value") && len(query.Args[len(query.Args)-1].([]uint32)) > 1 {
+	if strings.Contains(query.SQL, "pg_sequence_last_value(id)") && len(query.Args[len(query.Args)-1].([]uint32)) > 1 {
 		s.count.Add(1)
 	}
 	return ctx
