@@ -53,7 +53,7 @@ const descendSQL = `SELECT json_build_object(
 		LATERAL (SELECT $position AS position, xmin::text AS xid FROM $outbox
 			WHERE $position >= lower(r) AND $position < upper(r) ORDER BY 1 DESC LIMIT $2::int8) found
 		ORDER BY 1 DESC LIMIT $2::int8) newest),
-	'last', $last,
+	'last', ` + lastOrUnreadableSQL + `,
 	'now', json_build_object('next', pg_snapshot_xmax(pg_current_snapshot())::text))`
 
 // Descend takes one small step of a search. That completes it if the positions above the remaining rows are already skipped.

@@ -25,7 +25,7 @@ type Horizon struct {
 
 // Observation is a table's state around a cursor, as ObserveSQL returns it.
 type Observation struct {
-	Last    int64   // one less than the sequence's next value
+	Last    int64   // one less than the sequence's next value; from ObserveSQL, it can be Unreadable until Check
 	Lowest  int64   // lowest position above Cursor.Vacated and up to Ceiling, or 0
 	Highest int64   // highest position above Cursor.Done, or 0
 	Now     Horizon // the observation's own snapshot
@@ -74,7 +74,7 @@ const observeSQL = `SELECT json_build_object(
 	'ceiling', $ceiling,
 	'floor', $floor,
 	'highest', (SELECT $position FROM $outbox WHERE $position > $done ORDER BY 1 DESC LIMIT 1),
-	'last', $last,
+	'last', ` + lastOrUnreadableSQL + `,
 	'now', json_build_object('oldest', pg_snapshot_xmin(pg_current_snapshot())::text, 'next', pg_snapshot_xmax(pg_current_snapshot())::text,
 		'open', (SELECT array_agg(id::xid)::text FROM (SELECT id FROM pg_snapshot_xip(pg_current_snapshot()) id ORDER BY id DESC LIMIT 100) running)),
 	'definition', ` + DefinitionSQL + `)`
@@ -118,7 +118,7 @@ func (t *Table) Observe(ctx context.Context, conn *pgx.Conn, c *Cursor, depth De
 	if err := conn.QueryRow(ctx, sql, args...).Scan(o); err != nil {
 		return nil, fmt.Errorf("check the positions of %s: %w", t.Name, err)
 	}
-	return o, nil
+	return o, t.rereadLast(ctx, conn, &o.Last)
 }
 
 // HasAnchor reports whether the anchor's row is still in the table.

@@ -36,7 +36,7 @@ func (t *Table) ForRaise(ctx context.Context, conn *pgx.Conn, done int64) (*Tabl
 	var highest int64
 	var unnumbered bool
 	err = conn.QueryRow(ctx, t.SQL(`SELECT coalesce((SELECT max($position) FROM $outbox), 0)::int8,
-		$last < 0 OR EXISTS (SELECT FROM $outbox WHERE $unnumbered)`, "$unnumbered", t.UnnumberedSQL())).Scan(&highest, &unnumbered)
+		coalesce($last, 0) < 0 OR EXISTS (SELECT FROM $outbox WHERE $unnumbered)`, "$unnumbered", t.UnnumberedSQL())).Scan(&highest, &unnumbered)
 	if err != nil {
 		return nil, fmt.Errorf("read the highest position of %s: %w", t.Name, err)
 	}
