@@ -119,10 +119,20 @@ func backtracking(pattern string, limit time.Duration) (engine, error) {
 	return backtrackingEngine{re}, nil
 }
 
-func (e backtrackingEngine) matches(text string) (bool, error) { return e.MatchString(text) }
+func (e backtrackingEngine) matches(text string) (bool, error) {
+	return retryOnce(func() (bool, error) { return e.MatchString(text) })
+}
 
 func (e backtrackingEngine) replaceFirst(text, template string) (string, error) {
-	return e.Replace(text, template, -1, 1)
+	return retryOnce(func() (string, error) { return e.Replace(text, template, -1, 1) })
+}
+
+// retryOnce repeats a match that has timed out. The limit is wall time, so a pause of the process can exceed it too.
+func retryOnce[T any](match func() (T, error)) (T, error) {
+	if result, err := match(); err == nil {
+		return result, nil
+	}
+	return match()
 }
 
 // Replacement is a replacement text of Java's Matcher, as the engines write it.
