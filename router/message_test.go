@@ -15,7 +15,7 @@ import (
 func routed(t *testing.T, change func(*router.Options), contents ...string) []string {
 	t.Helper()
 	o := router.DefaultOptions()
-	o.TopicPrefix = "srv"
+	o.TopicPrefix, o.ExpandMessages = "srv", true
 	if change != nil {
 		change(&o)
 	}
@@ -111,6 +111,49 @@ func TestRouteMessageRefuses(t *testing.T) {
 				t.Errorf("got %s, want an error with %q", got, tt.want)
 			}
 		})
+	}
+}
+
+func TestMessagePayloadKeepsItsJSON(t *testing.T) {
+	t.Parallel()
+	const (
+		payload    = `{"items": [], "coupon": null, "total": 12.50, "prices": [10, 10.5], "": 123456789012345678901234567890}`
+		jsonSchema = `{"schema":{"type":"string","optional":true,"name":"io.debezium.data.Json","version":1},"payload":`
+	)
+	for name, test := range map[string]struct {
+		converter schema.Converter
+		placement string
+		content   string
+		want      string
+	}{
+		"string":            {converter: stringConverter, content: event(payload), want: payload},
+		"json":              {converter: jsonPlain, content: event(payload), want: payload},
+		"binary":            {converter: schema.Converter{Name: "binary", Delegate: &jsonPlain}, content: event(payload), want: payload},
+		"json envelope":     {converter: jsonPlain, placement: "type:envelope", content: event(payload), want: `{"payload":` + payload + `,"type":"T"}`},
+		"json with schemas": {converter: schema.Converter{Name: "json", SchemasEnable: true}, content: event(`{"a": []}`), want: jsonSchema + `"{\"a\": []}"}`},
+		"avro":              {converter: avroConverter, content: event(`[]`), want: "\x00\x00\x00\x00\x00\x02\x04[]"},
+		"a number":          {converter: stringConverter, content: event(`12.50`), want: `12.50`},
+		"a string":          {converter: stringConverter, content: event(`"a\"b"`), want: `a"b`},
+		"a string as json":  {converter: jsonPlain, content: event(`"{}"`), want: `"{}"`},
+		"null":              {converter: stringConverter, content: event(`null`), want: ``},
+		"the last of two":   {converter: stringConverter, content: event(`{"a": 1}, "pay\u006coad" : [] , "z": 1`), want: `[]`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			got := routed(t, func(o *router.Options) {
+				o.ExpandMessages, o.ValueConverter, o.AdditionalPlacement = false, test.converter, test.placement
+			}, test.content, test.content)
+			for _, line := range got {
+				if !strings.HasSuffix(line, "="+test.want+" id:1") {
+					t.Errorf("got %q, want the value %q", line, test.want)
+				}
+			}
+		})
+	}
+	for content, want := range map[string]string{event(`{"a": }`): "invalid JSON", `[1]`: "top-level", `{"id": 1}`: "has no column"} {
+		if got := routed(t, func(o *router.Options) { o.ExpandMessages = false }, content)[0]; !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want an error with %q", content, got, want)
+		}
 	}
 }
 

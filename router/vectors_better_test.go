@@ -4,9 +4,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/schema"
 )
 
 // exception is a way in which the relay answers otherwise than Debezium on
@@ -103,6 +107,53 @@ var better = []exception{
 			return got.err()
 		},
 	},
+}
+
+// replacesNull reports whether Debezium has sent a column's default in place of a NULL.
+func (v *vector) replacesNull() bool {
+	return slices.Contains([]int{29, 141, 142, 143, 156, 157, 183}, v.N)
+}
+
+// compareNull requires the record that the row has in a table without the default, and that the row's lossy form gives
+// Debezium's record.
+func (v *vector) compareNull(s setup, got outcome) (problems []string) {
+	lossy, withoutDefault := *v, *v
+	lossy.lossy = true
+	problems = lossy.compare(s, lossy.route(s, new(router.Record)))
+
+	withoutDefault.Columns = slices.Clone(v.Columns)
+	for i, column := range v.Columns {
+		if column.Text == nil {
+			withoutDefault.Columns[i].Default = nil
+		}
+	}
+	want := withoutDefault.route(s, new(router.Record))
+	if got.bindErr != nil && want.bindErr != nil { // Debezium fails too, as the comparison above has required
+		return problems
+	}
+	if err := errors.Join(got.err(), want.err()); err != nil {
+		return append(problems, err.Error())
+	}
+	if diff := cmp.Diff(readable(want.rec), readable(got.rec)); diff != "" {
+		problems = append(problems, "the NULL is not sent as null (-want +got):\n"+diff)
+	}
+	return problems
+}
+
+// readable returns the key, the value and the headers. Avro is decoded, because a default changes the order of a union.
+func readable(rec *router.Record) []string {
+	decoded := func(data []byte, s *schema.Registered) string {
+		if data == nil || s == nil {
+			return fmt.Sprint(orNil(text(data, false)))
+		}
+		tree, err := avroTree(avroText(data, s))
+		if err != nil {
+			return err.Error()
+		}
+		_, value, _ := strings.Cut(*tree, `,"value":`)
+		return value
+	}
+	return []string{decoded(rec.Key, rec.KeySchema), decoded(rec.Value, rec.ValueSchema), fmt.Sprint(headerTexts(rec.Headers))}
 }
 
 // lossless returns the relay's JSON for a payload that Debezium damages, or else "".

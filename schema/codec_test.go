@@ -190,11 +190,10 @@ func TestBadText(t *testing.T) {
 	}
 }
 
-// TestNoForm: what Debezium would send as null, as another number or as the
-// address of a Java object is an error that says so.
+// TestNoForm: what Debezium would send as null or as another number is an error that says so.
 func TestNoForm(t *testing.T) {
 	t.Parallel()
-	const far, dimensions = "too far from 1970", "more than one dimension"
+	const far = "too far from 1970"
 	cases := []struct {
 		name string
 		col  schema.Column
@@ -206,14 +205,9 @@ func TestNoForm(t *testing.T) {
 		{"micros of four digits", column(1114, 4), defaults, "294277-01-01 00:00:00", far},
 		{"nanos", column(1114, -1), nanoTimes, "2262-04-11 23:47:16.854776", far},
 		{"nanos BC", column(1114, -1), nanoTimes, "0001-01-01 00:00:00 BC", far},
-		{"text[][]", array(1009), defaults, `{{a,b},{c,d}}`, dimensions},
-		{"varchar[][]", array(1015), defaults, `[0:0][1:1]={{a}}`, dimensions},
-		{"uuid[][]", array(2951), defaults, `{{a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11}}`, dimensions},
-		{"jsonb[][]", array(3807), defaults, `{{"{\"a\": 1}"}}`, dimensions},
-		{"inet[][]", array(1041), defaults, `{{10.0.0.1}}`, dimensions},
-		{"int4range[][]", array(3905), defaults, `{{"[1,3)"}}`, dimensions},
-		{"enum[][]", elem(enum), defaults, `{{ok},{sad}}`, dimensions},
-		{"ltree[][]", elem(schema.TypeInfo{Name: "ltree", Kind: 'b'}), defaults, `{{a.b}}`, dimensions},
+		{"numeric NaN", column(1700, -1), defaults, "NaN", "cannot hold NaN"},
+		{"numeric(10,2) infinity", column(1700, numeric(10, 2)), defaults, "-Infinity", "cannot hold NaN"},
+		{"numeric[] with NaN", array(1231), defaults, "{1,NaN}", "cannot hold NaN"},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -239,8 +233,8 @@ func TestNullAndDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	v, _, err := c.Decode(schema.Datum{}, nil)
-	if err != nil || v.Int != 7 {
-		t.Errorf("NULL reads as %+v, %v, want the default 7", v, err)
+	if err != nil || !v.IsNull() {
+		t.Errorf("NULL reads as %+v, %v, want null", v, err)
 	}
 	if _, _, err := c.Decode(schema.Datum{Kind: schema.Unchanged}, nil); err == nil {
 		t.Error("an unchanged value was accepted")

@@ -109,6 +109,9 @@ const (
 	NameNanoTimestamp  = "io.debezium.time.NanoTimestamp"
 )
 
+// JSONText is the schema of a nullable json column.
+var JSONText = &Schema{Type: TypeString, Optional: true, Name: nameJSON, Version: 1, HasVersion: true}
+
 // Takes reports whether Kafka Connect takes values of schema o for values of s,
 // and they mean the same: it looks at the Java class, not at a semantic type's
 // name, so that s may take a text for a UUID. A value must not turn into s's
@@ -120,7 +123,7 @@ func (s *Schema) Takes(o *Schema) bool {
 	if s == nil || o == nil || s.Type != o.Type || isJavaDate(s) != isJavaDate(o) || unprintable(s) != unprintable(o) {
 		return false
 	}
-	if o.Optional && o.Default == nil && (!s.Optional || s.Default != nil) {
+	if o.Optional && (!s.Optional || (o.Default == nil && s.Default != nil)) {
 		return false
 	}
 	switch s.Type {

@@ -123,7 +123,7 @@ func (c Converter) Bind(s *Schema) (*Encoder, error) {
 		}
 	case "json":
 		if c.SchemasEnable {
-			e.prefix = append(e.json.appendSchema([]byte(`{"schema":`), s, nil), `,"payload":`...)
+			e.prefix = e.json.appendPrefix(nil, s)
 		}
 	case "avro":
 		var err error
@@ -156,11 +156,17 @@ func (e *Encoder) Encode(v Value, buf []byte) (out, rest []byte, err error) {
 	case e.format != nil:
 		buf, err = e.format.Append(buf, v)
 		return buf[start:], buf, err
-	case e.conv != "json":
-		return e.encodePlain(v, buf)
 	}
-	buf = append(buf, e.prefix...)
-	if buf, err = e.json.appendValue(buf, e.schema, v); err != nil {
+	s := e.schema.fitting(&v)
+	switch {
+	case e.conv != "json":
+		return e.encodePlain(s, v, buf)
+	case s == e.schema:
+		buf = append(buf, e.prefix...)
+	case e.prefix != nil:
+		buf = e.json.appendPrefix(buf, s)
+	}
+	if buf, err = e.json.appendValue(buf, s, v); err != nil {
 		return nil, buf, err
 	}
 	if e.prefix != nil {
@@ -172,7 +178,7 @@ func (e *Encoder) Encode(v Value, buf []byte) (out, rest []byte, err error) {
 // encodePlain is every converter but JSON. Bytes are sent as they are, also by
 // the string converter: Java would print a buffer's position and limit, which no
 // consumer can have a use for.
-func (e *Encoder) encodePlain(v Value, buf []byte) (out, rest []byte, err error) {
+func (e *Encoder) encodePlain(s *Schema, v Value, buf []byte) (out, rest []byte, err error) {
 	start := len(buf)
 	switch {
 	case v.Type == TypeNull:
@@ -184,9 +190,9 @@ func (e *Encoder) encodePlain(v Value, buf []byte) (out, rest []byte, err error)
 	case v.Type == TypeBytes:
 		buf = base64.StdEncoding.AppendEncode(buf, v.Bytes)
 	case e.conv == "simple":
-		buf, err = e.json.appendValue(buf, e.schema, v)
+		buf, err = e.json.appendValue(buf, s, v)
 	default:
-		buf = appendString(buf, e.schema, v)
+		buf = appendString(buf, s, v)
 	}
 	return notNil(buf[start:]), buf, err
 }

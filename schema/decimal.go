@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"errors"
 	"math/big"
 	"math/bits"
 	"strconv"
@@ -51,12 +52,13 @@ var variableDecimal = Schema{
 	},
 }
 
-// decodeDecimal reads a numeric of a fixed scale. NaN and the infinities have no
-// Decimal form: they read as null, as Debezium has them.
+var errNotFinite = errors.New("a decimal cannot hold NaN or an infinity; decimal.handling.mode string and double can, but change every value of such a column")
+
+// decodeDecimal reads a numeric of a fixed scale.
 func decodeDecimal(scale int) decodeFunc {
 	return func(text, buf []byte) (Value, []byte, error) {
 		if special(text) {
-			return Value{}, buf, nil
+			return Value{}, buf, errNotFinite
 		}
 		start := len(buf)
 		buf, have, ok := appendDigits(buf, text)
@@ -79,7 +81,7 @@ func appendZeros(dst []byte, n int) []byte {
 // of scale and unscaled bytes. Trailing zeros go, down to a scale of 0.
 func decodeVariableDecimal(text, buf []byte) (Value, []byte, error) {
 	if special(text) {
-		return Value{}, buf, nil
+		return Value{}, buf, errNotFinite
 	}
 	start := len(buf)
 	buf, scale, ok := appendDigits(buf, text)

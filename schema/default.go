@@ -19,7 +19,7 @@ import (
 //
 // Debezium does not evaluate expressions (PostgresDefaultValueConverter). What
 // begins with a function call or is the current time stands for the type's zero,
-// so that a NULL in such a column reads as 1970, as zeros or as an empty text.
+// such as 1970 or an empty text. The default appears only in schemas, never as a value.
 // Of anything else it takes the first literal in quotes, or all of it if there is
 // none: CURRENT_USER reads as itself. What the type cannot hold, such as (1 + 1),
 // is no default.
@@ -105,7 +105,7 @@ func enumDefault(expr string) (text string, ok bool) {
 	return expr[1 : cast-1], true
 }
 
-// defaultValue is the text that NULL reads as, from which Bind makes a value.
+// defaultValue is the text from which Bind makes the default of the column's schema.
 func (c *Column) defaultValue() (text string, ok bool) {
 	switch {
 	case c.Default == nil:

@@ -17,9 +17,6 @@ func dflt(t *testing.T, col schema.Column, opt schema.TypeOptions, expr string) 
 		t.Fatalf("bind: %v", err)
 	}
 	if c.Schema.Default == nil {
-		if !c.Null(schema.Datum{}) {
-			t.Error("the schema has no default, but NULL reads as one")
-		}
 		return "none"
 	}
 	text := string(c.Schema.AppendJSON(nil))
@@ -28,7 +25,7 @@ func dflt(t *testing.T, col schema.Column, opt schema.TypeOptions, expr string) 
 }
 
 // defaultCases are expressions as pg_get_expr prints them, and the defaults that
-// Debezium 3.7.1 puts into its schemas (recorded; NULL was sent as the same).
+// Debezium 3.7.1 puts into its schemas (recorded).
 var defaultCases = []struct {
 	col  schema.Column
 	expr string

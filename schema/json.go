@@ -2,7 +2,6 @@ package schema
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -34,11 +33,10 @@ func (f jsonFormat) appendValue(dst []byte, s *Schema, v Value) ([]byte, error) 
 		return f.appendDecimal(dst, v), nil
 	}
 	switch {
+	case v.IsNull():
 	case f.simple && isJavaDate(s):
 		return appendJavaDate(dst, s, v.Int), nil
 	case f.simple:
-	case v.IsNull() && s != nil && !s.Optional:
-		return dst, errors.New("a required value is null")
 	case math.IsNaN(v.Float) || (math.IsInf(v.Float, 0) && v.Bytes == nil): // JSON has no number for it
 		return append(AppendScalar(append(dst, '"'), v), '"'), nil
 	}
@@ -176,6 +174,11 @@ func appendEscape(dst, char []byte) []byte {
 
 func appendUnicodeEscape(dst []byte, c rune) []byte {
 	return append(dst, '\\', 'u', hexDigits[c>>12&15], hexDigits[c>>8&15], hexDigits[c>>4&15], hexDigits[c&15])
+}
+
+// appendPrefix opens the envelope of JSON with schemas, up to the value.
+func (f jsonFormat) appendPrefix(dst []byte, s *Schema) []byte {
+	return append(f.appendSchema(append(dst, `{"schema":`...), s, nil), `,"payload":`...)
 }
 
 // appendSchema writes a schema as JsonConverter does. field is the member's name

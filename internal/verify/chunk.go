@@ -8,13 +8,14 @@ import (
 	"sort"
 )
 
-// event is what an audit keeps of a row: 88 bytes, without pointers and without anything of its payload but hashes.
+// event is what an audit keeps of a row: 96 bytes, without pointers and without anything of its payload but hashes.
 type event struct {
 	id         uint64 // hash of the id header
 	key        uint64 // hash of topic and key
 	rank       int64
 	row        uint32 // its index in scan order
 	content    content
+	lossy      uint32 // the sum of the content of Row.Lossy; 0 without one
 	txn        uint32
 	created    uint32
 	target     uint32 // index into audit.targets

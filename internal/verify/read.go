@@ -192,7 +192,7 @@ func (a *audit) matchRecord(r *record) {
 		t.noteClock(e, at.timestamp)
 	}
 	if e.match != identical {
-		e.match = max(e.match, e.content.compare(r.content))
+		e.match = max(e.match, a.hasher.compare(e, r.content))
 		if e.match == onlyID && r.mayEqual(e, a.hasher.key(t, nil)) {
 			e.match = otherSchema
 		}
@@ -210,7 +210,7 @@ func (a *audit) eventFor(t *topic, r *record) *event {
 	if e == nil || a.redrive == nil {
 		return e
 	}
-	switch delivers := e.content.compare(r.content).delivered(); {
+	switch delivers := a.hasher.compare(e, r.content).delivered(); {
 	case r.key != e.key, !delivers && e.match.delivered():
 		return nil
 	case delivers && e.match == onlyID:

@@ -10,7 +10,7 @@ import (
 
 const (
 	defaultMemoryRows = 500_000   // an audit of more rows uses a temporary file
-	defaultChunkRows  = 2_000_000 // without that file; about 180 MB with the index
+	defaultChunkRows  = 1_800_000 // without that file; about 180 MB with the index
 
 	// MemoryLimit is the Go memory limit that leaves room for a default chunk and stays below 256 MB in total.
 	MemoryLimit = 200 << 20
@@ -71,7 +71,7 @@ func (a *audit) workInChunks(cause error) {
 	a.inChunks = true
 	if a.cfg.Warn != nil {
 		a.cfg.Warn(fmt.Sprintf("cannot use a temporary file: %v. The topics are therefore read once per %d rows, and a stale key is found "+
-			"only within one such group. To avoid that, set TMPDIR to a writable directory with 150 bytes of free space per row.", cause, a.cfg.chunkRows()))
+			"only within one such group. To avoid that, set TMPDIR to a writable directory with 160 bytes of free space per row.", cause, a.cfg.chunkRows()))
 	}
 	// A chunk takes most of the memory limit. It is allocated once, and not beside the garbage of an earlier one.
 	debug.FreeOSMemory()

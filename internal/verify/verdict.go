@@ -10,6 +10,7 @@ const (
 	missing
 	different
 	differentHeaders // it is delivered, so a resend would repair nothing
+	differentLossy   // it is delivered too, so consumers would discard a resent record as a duplicate
 	stale
 	deadLettered
 	// The rest are undecidable.
@@ -18,11 +19,14 @@ const (
 	pending
 	behindOpenTransaction
 	unroutable
+	unrepresentable
 	otherSchemaVersion
 	verdictCount
 )
 
-func (v verdict) delivered() bool { return v == matching || v == differentHeaders || v == stale }
+func (v verdict) delivered() bool {
+	return v == matching || v == differentHeaders || v == differentLossy || v == stale
+}
 
 // openDeadLetter reports that a row with this verdict became a dead letter, and was not resent.
 func (v verdict) openDeadLetter(row *Row) bool {
@@ -38,6 +42,7 @@ var verdictNames = [verdictCount]struct {
 	missing:               {result: Missing},
 	different:             {result: Different},
 	differentHeaders:      {result: Different},
+	differentLossy:        {result: Different},
 	stale:                 {result: Stale},
 	deadLettered:          {result: DeadLettered},
 	maybeExpired:          {Undecidable, Retention},
@@ -45,6 +50,7 @@ var verdictNames = [verdictCount]struct {
 	pending:               {Undecidable, Unconfirmed},
 	behindOpenTransaction: {Undecidable, OpenTransaction},
 	unroutable:            {Undecidable, Unroutable},
+	unrepresentable:       {Undecidable, Unrepresentable},
 	otherSchemaVersion:    {Undecidable, SchemaVersion},
 }
 
@@ -133,6 +139,8 @@ func judgeEvent(t *topic, e *event) verdict {
 	switch {
 	case e.match == identical:
 		return matching
+	case e.match == lossy:
+		return differentLossy
 	case e.match.delivered():
 		return differentHeaders
 	case e.match == otherSchema:

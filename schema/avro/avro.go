@@ -55,7 +55,10 @@ func (w *writer) Append(dst []byte, v schema.Value) ([]byte, error) {
 	return appendValue(dst, w.schema, &v)
 }
 
-var errNull = errors.New("a required value is null")
+var (
+	errNull       = errors.New("a required value is null")
+	errDimensions = errors.New("the array has several dimensions, but its Avro schema has one")
+)
 
 // appendValue writes a value, after its place in the union if there is one. What is
 // first in a union is what its default is.
@@ -69,6 +72,8 @@ func appendValue(dst []byte, s *schema.Schema, v *schema.Value) ([]byte, error) 
 		return dst, errNull
 	case v.IsNull():
 		return append(dst, null), nil
+	case v.Type == schema.TypeArray && s.Type != schema.TypeArray:
+		return dst, errDimensions
 	case s.Optional:
 		dst = append(dst, value)
 	}

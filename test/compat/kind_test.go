@@ -6,11 +6,12 @@ import (
 
 // kind is a column type with values to try.
 type kind struct {
-	column  string // a name for a column of this type
-	sql     string
-	edges   []string // PostgreSQL's notation of the values; NULL is always tried too
-	notNull bool     // it is declared so
-	since   int      // the first major version of PostgreSQL that has it; 0 for any
+	column     string // a name for a column of this type
+	sql        string
+	edges      []string // PostgreSQL's notation of the values; NULL is always tried too
+	notNull    bool     // it is declared so
+	hasDefault bool     // its rows use the default in place of NULL, which Debezium would replace
+	since      int      // the first major version of PostgreSQL that has it; 0 for any
 }
 
 // value is that of row i: the edges in turn, and NULL after the last one.
@@ -20,6 +21,9 @@ func (k kind) value(i int) string {
 	}
 	if k.notNull {
 		return literal(k.edges[0])
+	}
+	if k.hasDefault {
+		return "DEFAULT"
 	}
 	return "NULL"
 }
@@ -85,6 +89,7 @@ var jsonKinds = []kind{
 	{column: "dj", sql: "djson", edges: jsons},
 }
 
+// NaN in a numeric is missing: Debezium sends null for it, which test/golden lists as a difference.
 // A float that Java before version 19 does not print in its shortest form, such as 1e23, is missing.
 var numberKinds = []kind{
 	{column: "i2", sql: "int2", edges: []string{"7", "-32768", "32767", "0"}},
@@ -94,7 +99,7 @@ var numberKinds = []kind{
 	{column: "b", sql: "bool", edges: []string{"true", "false"}},
 	{column: "f4", sql: "float4", edges: []string{"1.1", "3.4028235e38", "1e-45", "0", "-0", "NaN", "Infinity", "-Infinity", "100", "1e7", "9999999", "0.001", "0.00099", "16777216"}},
 	{column: "f8", sql: "float8", edges: []string{"1.1", "1e10", "0.001", "2e-3", "5e-324", "4.9e-324", "1.7976931348623157e308", "0", "-0", "NaN", "Infinity", "-Infinity", "100", "1e7", "9999999.999999998", "1e-5", "123456789012345680", "2.2250738585072014e-308"}},
-	{column: "n", sql: "numeric", edges: append([]string{"123456789012345678901234567890.123456789", "1e100", "1e-40", "NaN"}, numbers...)},
+	{column: "n", sql: "numeric", edges: append([]string{"123456789012345678901234567890.123456789", "1e100", "1e-40"}, numbers...)},
 	{column: "n102", sql: "numeric(10,2)", edges: []string{"100.50", "-0.01", "99999999.99", "0", "0.005"}},
 	{column: "n38", sql: "numeric(38,0)", edges: []string{"1", "-12345678901234567890123456789012345678", "0", "128", "-128", "255", "-129"}},
 	{column: "n35", sql: "numeric(3,5)", since: 15, edges: []string{"0.00123", "-0.00999", "0"}},
@@ -176,14 +181,14 @@ var rangeKinds = []kind{
 	{column: "jp", sql: "jsonpath", edges: []string{`$."a"`, "strict $"}},
 }
 
-// An array of bit(n) is missing: Debezium sends null for it, and the relay refuses the column. So are texts in two
-// dimensions, for which Debezium sends addresses of Java objects.
+// An array of bit(n) is missing: Debezium sends null for it, and the relay refuses the column. So are arrays with two
+// dimensions and an ltree[] with a null, which Debezium damages. TestRecordHoldsWhatTheRowHolds in package router has those.
 var arrayKinds = []kind{
 	{column: "at", sql: "text[]", edges: []string{`{a,"b\"c\\d",NULL,"NULL","",😀}`, "{}", `{" x y ","é\n"}`, "{NULL}", "[2:3]={a,b}"}},
 	{column: "avc", sql: "varchar(5)[]", edges: []string{"{a,b}", "{}", "{NULL}"}},
 	{column: "ac", sql: "char(3)[]", edges: []string{"{a,bcd}", "{}"}},
 	{column: "ai2", sql: "int2[]", edges: []string{"{1,-2}", "{}", "{NULL}"}},
-	{column: "ai4", sql: "int4[]", edges: []string{"{1,NULL,3}", "{}", "{{1,2},{3,4}}"}},
+	{column: "ai4", sql: "int4[]", edges: []string{"{1,NULL,3}", "{}"}},
 	{column: "ai8", sql: "int8[]", edges: []string{"{1,9007199254740993}", "{}"}},
 	{column: "af4", sql: "float4[]", edges: []string{"{1.1,NaN,-0}", "{}"}},
 	{column: "af8", sql: "float8[]", edges: []string{"{1.1,Infinity,1e-7}", "{}"}},
@@ -212,7 +217,7 @@ var arrayKinds = []kind{
 	{column: "aiv", sql: "interval[]", edges: []string{"{1 day}", "{}"}},
 	{column: "ao", sql: "oid[]", edges: []string{"{1}", "{}"}},
 	{column: "ahs", sql: "hstore[]", edges: []string{`{"\"a\"=>\"1\""}`, "{}"}},
-	{column: "alt", sql: "ltree[]", edges: []string{"{a.b}", "{a.b,NULL}", "{}"}},
+	{column: "alt", sql: "ltree[]", edges: []string{"{a.b}", "{}"}},
 	{column: "avb", sql: "varbit[]", edges: []string{"{10}", "{}"}},
 	{column: "ax", sql: "xml[]", edges: []string{"{<a/>}", "{}"}},
 	{column: "anm", sql: "name[]", edges: []string{"{n}", "{}"}},

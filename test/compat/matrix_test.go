@@ -171,7 +171,7 @@ func connecting() []configuration {
 		snapshot("snapshot-text", "initial", slices.Concat(textKinds, jsonKinds), asSchemas),
 		snapshot("snapshot-array", "initial", arrayKinds, asJSON, options{"extended.headers.enabled": "true"}),
 		toasted(),
-		{name: "null-kept", tables: []table{{defaults: true, columns: textKinds}}, options: join(asSchemas, placed(textKinds, "header", "envelope"), options{
+		{name: "null-option", tables: []table{{defaults: true, columns: textKinds}}, options: join(asSchemas, placed(textKinds, "header", "envelope"), options{
 			"key.converter.replace.null.with.default": "false", "value.converter.replace.null.with.default": "false"})},
 		{name: "columns", tables: []table{{columns: []kind{tenant, secret}}}, options: join(asSchemas,
 			placed([]kind{tenant}, "header", "envelope"), options{"column.exclude.list": `public\.outbox\.sec.*`})},

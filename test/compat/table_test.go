@@ -37,6 +37,10 @@ func (t table) withDefaults() table {
 	own(&t.key, kind{column: "aggregateid", sql: "varchar(255)"})
 	own(&t.event, kind{column: "type", sql: "varchar(255)"})
 	own(&t.payload, kind{column: "payload", sql: "jsonb", edges: []string{`{"a": 1}`}})
+	t.columns = slices.Clone(t.columns)
+	for i := range t.columns {
+		t.columns[i].hasDefault = t.defaults || strings.Contains(t.columns[i].sql, " DEFAULT ")
+	}
 	if t.schema == "" {
 		t.schema = "public"
 	}

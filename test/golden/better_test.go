@@ -1,6 +1,7 @@
 package golden_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -30,10 +31,25 @@ type better struct {
 	more   []records.Record  // arrive after Debezium's own records, in topic and partition of the first of these
 	refuse bool              // nothing arrives, not even what Debezium has sent
 	values *strings.Replacer // turns Debezium's values into the relay's
+
+	correct func([]records.Record) []records.Record // does that for whole records
+}
+
+const nullIsNull = "Debezium sends a column's default in place of a NULL; the relay sends null"
+
+func clearHeaders(headers []records.Header) {
+	for i := range headers {
+		headers[i].Value = nil
+	}
 }
 
 // betterCases are all cases that do not end as Debezium has ended them.
 var betterCases = map[string]better{
+	"envelope": {
+		reason: nullIsNull,
+		// In the second row, field n has the union's second branch, null, and not its first with the number 5.
+		values: strings.NewReplacer("Created\x00\x00\x0a\x00\x08none", "Created\x00\x02\x00\x08none"),
+	},
 	"incompatible": {
 		reason: "both stop at the event that the registry refuses; the relay says which one it is, and what can be done",
 		code:   exitHuman, says: `the schema registry rejected the schema of subject \"avro-incompatible.User-value\"`,
@@ -50,6 +66,10 @@ var betterCases = map[string]better{
 		reason: "Debezium's ByteArrayConverter does not take what its own connector makes of bytea, and fails at the first row",
 		code:   exitConfiguration, says: "for bytea, use BinaryDataConverter",
 	},
+	"conv-header-string": {reason: nullIsNull, correct: func(list []records.Record) []records.Record {
+		clearHeaders(list[1].Headers[3:4])
+		return list
+	}},
 	"expand-numbers": {
 		reason: "Debezium rounds numbers to doubles; the relay keeps their digits",
 		values: strings.NewReplacer(`"Infinity"`, "1e400", "1.0000000000000001E23", "100000000000000000000000.5"),
@@ -58,6 +78,21 @@ var betterCases = map[string]better{
 		reason: "Debezium fails at the first row; the table shows at once that the column is missing",
 		code:   exitConfiguration, says: `has no column \"nope\"`,
 	},
+	"null-with-default-quoted": {reason: nullIsNull, correct: func(list []records.Record) []records.Record {
+		const optionalString = `{"type":"string","optional":true,"field":"%s"}`
+		fields := fmt.Sprintf(strings.Repeat(","+optionalString, 5), "t", "u", "w", "x", "y")
+		list[0].Value = []byte(`{"schema":{"type":"struct","fields":[` +
+			`{"type":"string","optional":true,"name":"io.debezium.data.Json","version":1,"field":"payload"}` + fields +
+			`],"optional":false,"name":"null-with-default-quoted.public.outbox.all.Value"},` +
+			`"payload":{"payload":null,"t":null,"u":null,"w":null,"x":null,"y":null}}`)
+		clearHeaders(list[0].Headers[1:])
+		return list
+	}},
+	"null-with-default-string": {reason: nullIsNull, correct: func(list []records.Record) []records.Record {
+		list[0].Key, list[0].Value = nil, nil // the connector asks for tombstones
+		clearHeaders(list[0].Headers[1:])
+		return list
+	}},
 	"op-invalid-value": {
 		reason: "both refuse the value; the relay before it connects",
 		code:   exitConfiguration, says: `table.op.invalid.behavior: "explode" is not one of warn, error, fatal`,
@@ -78,6 +113,10 @@ var betterCases = map[string]better{
 		reason: "Debezium fails at the first row; the option alone shows the mistake",
 		code:   exitConfiguration, says: `the envelope has two fields named "x"`,
 	},
+	"place-envelope-schema": {reason: nullIsNull, correct: func(list []records.Record) []records.Record {
+		replaceValues(list[1:2], strings.NewReplacer(`"default":false,`, "", `"deleted":false`, `"deleted":null`))
+		return list
+	}},
 	"place-missing-old-name": {
 		reason: "Debezium 3.6 has forgotten the option's old name, and fails; it means the same as before",
 		more:   []records.Record{row("place-missing-old-name.User", 3, "1", "1", "{}")},
@@ -102,6 +141,11 @@ var betterCases = map[string]better{
 	"timestamp-before-1970": {
 		reason: "both stop at the row; the relay says which one it is",
 		code:   exitHuman, says: "is before 1970",
+	},
+	"types-numeric-nan": {
+		reason: "Debezium sends null for NaN; the relay stops at the row, because a decimal cannot hold that value",
+		code:   exitHuman, says: "a decimal cannot hold NaN",
+		correct: func(list []records.Record) []records.Record { return list[:1] },
 	},
 	"types-temporal-structured": {
 		reason: "time.precision.mode=structured is not supported",
@@ -130,6 +174,9 @@ func (c *golden) expected(t *testing.T) outcome {
 	}
 	if b.values != nil {
 		replaceValues(want.records, b.values)
+	}
+	if b.correct != nil {
+		want.records = b.correct(want.records)
 	}
 	return want
 }

@@ -28,7 +28,7 @@ func TestReadme(t *testing.T) {
 	table := row("outbox.event.Order", 0, "1", "10711fa5", `{"total": 12.50}`)
 	table.Headers = append(table.Headers, records.Header{Key: "eventType", Value: []byte("OrderCreated")},
 		records.Header{Key: "createdAt", Value: []byte("2026-02-03T03:05:06.789000Z")})
-	message := row("outbox.event.Order", 0, "1", "10711fa5", `{"total":12.5}`)
+	message := row("outbox.event.Order", 0, "1", "10711fa5", `{"total": 12.50}`)
 	message.Headers[0].Value = []byte("59a42efd-b015-44a9-9dde-cb36d9002425")
 	mixedArray := row("outbox.event.Order", 0, "1", "10711fa5", `{"prices": [10, 10.5]}`)
 	for _, tt := range []readme{
@@ -62,7 +62,7 @@ func (r readme) try(t *testing.T) {
 		p.db.Exec(t, write)
 		write = r.write
 	}
-	p.start(t, shellWords(t, block(t, chapter, "sh"), "DATABASE_URL="+p.db.DSN, "BROKERS="+p.bootstrap))
+	p.start(t, append(shellWords(t, block(t, chapter, "sh"), "BROKERS="+p.bootstrap), "-database.url", p.db.DSN))
 	p.db.Exec(t, write)
 	p.db.AwaitConfirmed(t, p.slot, p.relay.Done())
 	if p.code, err = p.relay.Stop(p.ctx); err != nil {

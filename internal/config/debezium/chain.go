@@ -184,6 +184,7 @@ func (im *importer) judgeDecode(l link) {
 	if s, ok := l.options.get("fields.null.include"); ok {
 		im.apply(im.find(s.key, Transform), s)
 	}
+	im.setDefault("message.fields.null.include", "false", "Debezium") // any value makes the relay expand the payloads
 }
 
 // arguments are the options of the transforms that the relay has too.

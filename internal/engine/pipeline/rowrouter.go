@@ -13,6 +13,7 @@ type RowRouter struct {
 	table   *table
 	nowMs   int64
 	record  router.Record
+	lossy   router.Record
 }
 
 // NewRowRouter plans the routing of a table.
@@ -36,23 +37,34 @@ func (r *RowRouter) Route(values []schema.Datum) (id, key []byte, rec *router.Re
 	t := r.table
 	values = t.project(values, &t.newRow)
 	id, key = columnText(values, t.idColumn), columnText(values, t.keyColumn)
-	rec, _ = r.route(values)
+	rec, _ = r.route(values, &r.record)
 	return id, key, rec
 }
 
 // Record returns a row's record, which is valid until the next call, or why a Handler would reject the row.
 func (r *RowRouter) Record(values []schema.Datum) (*router.Record, error) {
-	return r.route(r.table.project(values, &r.table.newRow))
+	return r.route(r.table.project(values, &r.table.newRow), &r.record)
 }
 
-func (r *RowRouter) route(projected []schema.Datum) (*router.Record, error) {
-	if err := r.table.plan.Route(projected, r.nowMs, &r.record); err != nil {
+// Lossy returns the record that Debezium sends for a row of which it replaces a value, or else nil. The record is valid
+// until the next call.
+func (r *RowRouter) Lossy(values []schema.Datum) *router.Record {
+	replaced := r.table.plan.LossyRow(r.table.project(values, &r.table.newRow))
+	if replaced == nil {
+		return nil
+	}
+	rec, _ := r.route(replaced, &r.lossy) // a row that cannot be routed has no such record
+	return rec
+}
+
+func (r *RowRouter) route(projected []schema.Datum, rec *router.Record) (*router.Record, error) {
+	if err := r.table.plan.Route(projected, r.nowMs, rec); err != nil {
 		return nil, err
 	}
-	if _, err := r.options.postprocess(&r.record, &event{table: r.table, values: projected}); err != nil {
+	if _, err := r.options.postprocess(rec, &event{table: r.table, values: projected}); err != nil {
 		return nil, err
 	}
-	return &r.record, nil
+	return rec, nil
 }
 
 // DeadLetter returns the key and value that a Handler sends to the dead-letter topic if it rejects
