@@ -94,6 +94,9 @@ func (n *lane) put(c chunk) {
 // write passes on what was read. A peer that takes no more ends both directions. Of a forgotten link it swallows all.
 func (n *lane) write() {
 	for c := range n.queue {
+		if n.way == ToClient {
+			n.link.proxy.holdIfIdle(c.bytes)
+		}
 		if !n.await(c.at) {
 			return
 		}

@@ -59,6 +59,7 @@ type Proxy struct {
 	refuse   bool
 	faults   [directions]Faults
 	sql      Faults
+	hold     func() // see BeforeIdleResponse
 	truncate [directions]*truncation
 	changed  chan struct{} // closed and replaced when faults change
 	links    map[*link]bool

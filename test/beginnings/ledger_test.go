@@ -1,0 +1,165 @@
+package beginnings_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/outbox-relay/outbox-relay/test/beginnings"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+)
+
+// ledger is the oracle. It knows what the application wrote and what the operator chose, and nothing of the relay's state.
+type ledger struct {
+	events  []*event // in the order of their numbers
+	sawSlot bool
+	skipped map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
+}
+
+// event is an entry of the ledger.
+type event struct {
+	number        int // from 1
+	table         beginnings.Table
+	key           string
+	aggregateType aggregateType
+
+	committed bool
+	deleted   bool // by its own transaction
+	inSlot    bool // its table was published when it was written, and a slot existed before it committed
+	tracked   bool // it was written after its table's setup for polling or slot recovery, which promise every later row
+
+	copies int // how many snapshots may have read its row
+}
+
+// id grows with the number, so that it can order a snapshot.
+func (e *event) id() string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", e.number) }
+
+func (l *ledger) add(e *event) {
+	e.number = len(l.events) + 1
+	l.events = append(l.events, e)
+}
+
+// skip records the operator's choice of snapshot.mode=no_data for a table.
+func (l *ledger) skip(table beginnings.Table) {
+	if l.skipped == nil {
+		l.skipped = map[beginnings.Table]bool{}
+	}
+	l.skipped[table] = true
+}
+
+// noteSnapshot records that a relay has begun to read the rows that exist by now, in one outbox or, if that is "", in all.
+func (l *ledger) noteSnapshot(name string) {
+	for _, e := range l.events {
+		if e.committed && !e.deleted && (name == "" || name == outbox(e.table)) {
+			e.copies++
+		}
+	}
+}
+
+// hasRows reports whether any table has ever had a row that a relay could see.
+func (l *ledger) hasRows() bool {
+	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted })
+}
+
+// mustArrive is the rule about loss: an event may be missing only if no slot could hold it, and either it has no row or the
+// operator has chosen to leave the existing rows unsent.
+func (l *ledger) mustArrive(e *event) bool {
+	switch {
+	case !e.committed:
+		return false
+	case e.inSlot:
+		return true
+	case e.deleted:
+		return false
+	}
+	return e.tracked || !l.skipped[e.table]
+}
+
+// mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery: a snapshot is repeated, or reads
+// a row that the slot or polling also delivers.
+func (e *event) mayRepeat() bool { return e.copies > 1 || (e.copies == 1 && e.inSlot) }
+
+// missing returns the numbers of the events that must arrive and have not.
+func (l *ledger) missing(records []judge.Record) (numbers []int) {
+	arrived := map[string]bool{}
+	for _, record := range records {
+		arrived[record.ID] = true
+	}
+	for _, e := range l.events {
+		if l.mustArrive(e) && !arrived[e.id()] {
+			numbers = append(numbers, e.number)
+		}
+	}
+	return numbers
+}
+
+// judge returns the violations of the guarantees by the records in Kafka, which are in the order of each partition.
+func (l *ledger) judge(records []judge.Record, exactlyOnce bool) (violations []string) {
+	if missing := l.missing(records); len(missing) > 0 {
+		violations = append(violations, fmt.Sprintf("lost: %d events are missing: %s", len(missing), abridge(missing)))
+	}
+	byID := map[string]*event{}
+	for _, e := range l.events {
+		byID[e.id()] = e
+	}
+	byKey := map[string][]*event{}
+	for _, record := range records {
+		e := byID[record.ID]
+		switch {
+		case e == nil || !e.committed:
+			violations = append(violations, fmt.Sprintf("invented: no transaction has committed the event %q", record.ID))
+		case record.Key != e.key || record.Topic != e.aggregateType.topic() || record.Hash != judge.Hash([]byte(strconv.Itoa(e.number))):
+			violations = append(violations, fmt.Sprintf("changed: event %d has another topic, key or value: %+v", e.number, record))
+		default:
+			byKey[e.key] = append(byKey[e.key], e)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		if violation := judgeKey(byKey[key], exactlyOnce); violation != "" {
+			violations = append(violations, fmt.Sprintf("%s; the key %s has %s", violation, key, abridge(numbersOf(byKey[key]))))
+		}
+	}
+	return violations
+}
+
+// judgeKey returns the first violation by the arrivals of one key, or "". If a key has both kept and deleted rows, a kept
+// one can overtake a deleted one at the beginning, and is then repeated. Such a key must still end on its newest event.
+func judgeKey(arrivals []*event, exactlyOnce bool) string {
+	mixed := slices.ContainsFunc(arrivals, func(e *event) bool { return e.deleted })
+	seen := map[*event]bool{}
+	newest, newestDeleted := 0, 0
+	for _, e := range arrivals {
+		predecessor := newest
+		if e.deleted {
+			predecessor = newestDeleted
+			newestDeleted = max(newestDeleted, e.number)
+		}
+		switch {
+		case !seen[e] && e.number < predecessor:
+			return fmt.Sprintf("out of order: event %d first arrives after event %d", e.number, predecessor)
+		case seen[e] && exactlyOnce && !e.mayRepeat() && (e.deleted || !mixed):
+			return fmt.Sprintf("duplicated: event %d arrives twice despite exactly-once delivery", e.number)
+		}
+		seen[e], newest = true, max(newest, e.number)
+	}
+	if last := arrivals[len(arrivals)-1]; last.number != newest {
+		return fmt.Sprintf("stale: the last record is event %d, but the newest is %d", last.number, newest)
+	}
+	return ""
+}
+
+func numbersOf(events []*event) (numbers []int) {
+	for _, e := range events {
+		numbers = append(numbers, e.number)
+	}
+	return numbers
+}
+
+func abridge(numbers []int) string {
+	const shown = 20
+	if len(numbers) <= 2*shown {
+		return fmt.Sprint(numbers)
+	}
+	return fmt.Sprintf("%v, %d more, and %v", numbers[:shown], len(numbers)-2*shown, numbers[len(numbers)-shown:])
+}
