@@ -75,3 +75,78 @@ func TestConnectorsChannelBindingNeedsAURLThatHasIt(t *testing.T) {
 		t.Errorf("the advised URL does not require channel binding: %v", err)
 	}
 }
+
+func TestCAOrIAMRaisesAnOptionalTLSMode(t *testing.T) {
+	t.Parallel()
+	const url, iam = "postgres://relay@db/shop", "-database.auth=aws-iam"
+	_, caFile := writeCA(t)
+	ca := "-database.sslrootcert=" + caFile
+	services := filepath.Join(t.TempDir(), "services")
+	if err := os.WriteFile(services, []byte("[ca]\nhost=db\nsslrootcert="+caFile+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		url, option string
+		want        string
+		verifiesCA  bool
+	}{
+		{url, ca, "encrypted", true},
+		{url + "?sslmode=allow", ca, "encrypted", true},
+		{url + "?sslrootcert=" + caFile, "-database.sslmode=prefer", "encrypted", true},
+		{"service=ca servicefile=" + services, "-log.level=info", "encrypted", true},
+		{url, iam, "encrypted", false},
+		{url + "?sslrootcert=" + caFile, iam, "encrypted", true},
+		{url + "?sslmode=verify-full", ca, "verified", false},
+		{url + "?sslmode=disable", ca, "plaintext", false},
+		{url + "?sslmode=disable", iam, "plaintext", false},
+		{"host=/run/postgresql", ca, "plaintext", false},
+		{url, "-log.level=info", "plaintext", false},
+	} {
+		config, err := parsed(t, "-database.url", test.url, test.option).Database.Connect()
+		if err != nil {
+			t.Fatal(err)
+		}
+		verifiesCA := config.TLSConfig != nil && config.TLSConfig.VerifyPeerCertificate != nil
+		if got := protectionOf(config); got != test.want || verifiesCA != test.verifiesCA {
+			t.Errorf("%s with %s is %s, and verifies only the CA: %t", test.url, test.option, got, verifiesCA)
+		}
+	}
+}
+
+func TestAdministratorInheritsTheModeThatACAImplies(t *testing.T) {
+	t.Parallel()
+	const url = "postgres://relay@db/shop"
+	_, caFile := writeCA(t)
+	for _, test := range []struct {
+		url, option string
+		want        string
+		inherited   bool
+	}{
+		{url + "?sslrootcert=" + caFile, "-log.level=info", "encrypted", true},
+		{url, "-database.sslrootcert=" + caFile, "encrypted", true},
+		{url + "?sslmode=disable", "-database.sslrootcert=" + caFile, "plaintext", false},
+		{url, "-database.sslmode=require", "encrypted", false}, // the administrator's URL cannot lower it
+	} {
+		s := parsed(t, "-database.url", test.url, test.option, "-setup", "-setup.url=postgres://admin@db/shop")
+		admin, err := s.Administrator()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := protectionOf(admin); got != test.want || (s.URLThatInheritsTLS() != "") != test.inherited {
+			t.Errorf("%s with %s: the administrator's connection is %s, inherited by %q", test.url, test.option, got, s.URLThatInheritsTLS())
+		}
+	}
+}
+
+func TestJDBCPropertySSLMustBeABoolean(t *testing.T) {
+	t.Parallel()
+	for value, valid := range map[string]bool{"true": true, "FALSE": true, "": true, "1": false, "yes": false, "require": false} {
+		for _, option := range []string{connectorFlag(t, "database.ssl="+value), "-database.url=jdbc:postgresql://db/shop?ssl=" + value} {
+			set, _ := Declare("test")
+			err := set.Parse([]string{"-bootstrap.servers=kafka:9092", option}, nil)
+			if rejected := err != nil && strings.Contains(err.Error(), "must be true or false"); rejected == valid {
+				t.Errorf("ssl=%s in %s: got %v", value, option, err)
+			}
+		}
+	}
+}

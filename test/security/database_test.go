@@ -24,6 +24,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
+	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
@@ -135,6 +136,8 @@ func tlsModes(t *testing.T, d *database) {
 		{"verify-ca", d.scramRole, "localhost", []string{"-database.sslmode", "verify-ca", "-database.sslrootcert", d.trust}, 0, ""},
 		{"verify-full, channel binding", d.scramRole, "127.0.0.1", []string{"-database.sslmode", "verify-full", "-database.sslrootcert", d.trust}, 0, ""},
 		{"another name", d.scramRole, "localhost", []string{"-database.sslmode", "verify-full", "-database.sslrootcert", d.trust}, exitRestart, "-database.hostname"},
+		{"authority without a mode", d.scramRole, "localhost", []string{"-database.sslrootcert", d.trust}, 0, ""},
+		{"another authority without a mode", d.scramRole, "127.0.0.1", []string{"-database.sslrootcert", d.wrongTrust}, exitRestart, "-database.sslrootcert"},
 		{"another authority", d.scramRole, "127.0.0.1", []string{"-database.sslmode", "verify-ca", "-database.sslrootcert", d.wrongTrust}, exitRestart, "-database.sslrootcert"},
 		{"the system's authorities", d.scramRole, "127.0.0.1", []string{"-database.sslmode", "verify-full", "-database.sslrootcert", "system"}, exitRestart, "-database.sslrootcert"},
 		{"authority missing", d.scramRole, "127.0.0.1", []string{"-database.sslrootcert", d.trust + ".none"}, exitConfig, "database.sslrootcert: open"},
@@ -159,8 +162,15 @@ func tlsModes(t *testing.T, d *database) {
 		check(t, 0, "", env, d.args(d.scramRole, "127.0.0.1", "-database.sslmode", "verify-ca")...)
 		check(t, exitRestart, "set -database.sslrootcert to the server's own CA", env, d.args(d.scramRole, "localhost", "-database.sslmode", "verify-ca")...)
 	})
+	t.Run("the administrator inherits the mode", func(t *testing.T) {
+		relay := fmt.Sprintf("postgres://%s@127.0.0.1:%d/%s?sslmode=verify-full&sslrootcert=%s", d.scramRole, d.Server.Port(), d.Name, d.trust)
+		admin := fmt.Sprintf("OUTBOX_RELAY_SETUP_URL=postgres://postgres@localhost:%d/%s", d.Server.Port(), d.Name)
+		args := []string{"-database.url", relay, "-slot.name", d.Name, "-bootstrap.servers", d.bootstrap, "-slot.create", "-setup"}
+		proctest.Launch(t, procs.Config{Args: args, Env: append([]string{admin}, byPassword...)}).MustEnd(t, exitRestart, "inherited the relay's TLS mode")
+		proctest.Launch(t, procs.Config{Args: args, Env: append([]string{admin + "?sslmode=require"}, byPassword...)}).MustEnd(t, 0)
+	})
 	t.Run("server without TLS", func(t *testing.T) {
-		check(t, exitRestart, "-database.sslmode prefer", nil, "-database.url", strings.Replace(pgtest.NewDB(t).DSN, "disable", "require", 1), "-bootstrap.servers", d.bootstrap)
+		check(t, exitRestart, "-database.sslmode disable", nil, "-database.url", strings.Replace(pgtest.NewDB(t).DSN, "disable", "require", 1), "-bootstrap.servers", d.bootstrap)
 	})
 }
 

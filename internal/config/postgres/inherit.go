@@ -33,7 +33,12 @@ func (i Inheritance) TLS() (options []string) {
 	ownMode := i.Own.namesSSLMode()
 	from, root := i.From.parameters(), i.From.SSLRootCert
 	trial := *i.Own
-	if trial.SSLMode = from["sslmode"]; !ownMode && trial.protection() > i.Own.protection() {
+	trial.SSLMode = from["sslmode"]
+	if from["sslrootcert"] != "" && i.From.protection() > mayBePlaintext {
+		trial.SSLMode = i.From.protection().sslMode() // the CA may have raised it
+	}
+	if !ownMode && trial.protection() > i.Own.protection() {
+		trial.InheritsTLS = true
 		*i.Own, options = trial, append(options, "database.sslmode")
 		root = from["sslrootcert"] // a CA in the other program's URL is copied only with the mode that needs it
 	}
@@ -41,8 +46,8 @@ func (i Inheritance) TLS() (options []string) {
 	if ownRoot || i.Given("database.sslrootcert") || os.Getenv("PGSSLROOTCERT") != "" {
 		return options
 	}
-	// The CA "system" implies verify-full, which must not override a mode that the program chose.
-	if ownMode && i.Own.protection() == mayBePlaintext {
+	// A CA would raise a mode that allows plaintext, which the program or the one that it inherits from has chosen.
+	if i.Own.protection() == mayBePlaintext {
 		return options
 	}
 	trial = *i.Own
@@ -101,24 +106,13 @@ func (d *Database) protection() protection {
 	if err != nil {
 		return mayBePlaintext
 	}
-	switch attempts, plaintext := tlsAttempts(config); {
-	case plaintext || len(attempts) == 0:
-		return mayBePlaintext
-	case !attempts[0].InsecureSkipVerify:
-		return verifiedHost
-	case attempts[0].VerifyPeerCertificate != nil:
-		return verifiedCA
-	}
-	return encrypted
+	return protectionOf(config)
 }
 
 // parseWithoutFiles is parse for questions that do not depend on certificates, which it does not read.
 func (d *Database) parseWithoutFiles() (*pgx.ConnConfig, error) {
-	text, err := d.connString()
-	if err != nil {
-		return nil, err
-	}
-	return pgx.ParseConfig(string(findTLSFiles(text, nil).hideFrom(text)))
+	config, _, err := d.parseText()
+	return config, err
 }
 
 // parameters returns those of the URL and of the options that override it.

@@ -112,6 +112,9 @@ func unknownProperty(name string, index int) error {
 }
 
 func toLibpq(properties map[string]string) (map[string]string, error) {
+	if err := CheckJDBCSSL(properties["ssl"]); err != nil {
+		return nil, err
+	}
 	parameters := map[string]string{}
 	for name, value := range properties {
 		switch {

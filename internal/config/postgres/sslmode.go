@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 )
@@ -22,6 +23,14 @@ func StricterSSLMode(a, b string) string {
 		return b
 	}
 	return a
+}
+
+// CheckJDBCSSL rejects a value of the driver's property ssl that the driver rejects too. Ignoring it would allow plaintext.
+func CheckJDBCSSL(value string) error {
+	if value == "" || strings.EqualFold(value, "true") || strings.EqualFold(value, "false") {
+		return nil
+	}
+	return errors.New("the JDBC property ssl must be true or false; use sslmode to choose a TLS mode")
 }
 
 // JDBCSSLMode returns the mode that the JDBC driver's properties ssl, sslmode and sslfactory ask for together, or "".
