@@ -21,7 +21,7 @@ func lacksIdentity(t Table) bool { return !t.Identity }
 // missingUpdates returns an error if the relay must stop at an UPDATE, but would never see one.
 func (j *judge) missingUpdates() error {
 	p, name := j.Publication, j.cfg.Publication
-	if !j.cfg.NeedsUpdates || len(j.outboxes()) == 0 || (p != nil && p.updates) || (p == nil && createsWithUpdates(j.cfg, j.Facts)) {
+	if !j.cfg.NeedsUpdates || len(j.outboxes()) == 0 || (p != nil && (p.updates || j.cfg.UpdatesAsPublished)) || (p == nil && createsWithUpdates(j.cfg, j.Facts)) {
 		return nil
 	}
 	procedure := &repair.Procedure{

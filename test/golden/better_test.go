@@ -126,9 +126,8 @@ var betterCases = map[string]better{
 		code:   exitHuman, says: `column \"part\": partition -1 is negative`,
 	},
 	"publication-inserts-only": {
-		reason: "the publication was made beforehand, so nothing proves that this is the first start: the relay makes a slot only when told to. " +
-			"It also rejects table.op.invalid.behavior=fatal, which has no effect with this publication",
-		args: []string{"-slot.create", "-table.op.invalid.behavior=warn"},
+		reason: "the publication was made beforehand, so nothing proves that this is the first start: the relay makes a slot only when told to",
+		args:   []string{"-slot.create"},
 	},
 	"route-by-int": {
 		reason: "Debezium fails at the first row; the table shows at once that the column is no text",

@@ -259,6 +259,10 @@ func (im *importer) readOpInvalid(o *Option, s setting) {
 		im.notice(s.src, "has no effect, because skipped.operations filters out updates; the relay logs and skips them")
 		return
 	}
+	if strings.EqualFold(javaTrim(s.value), "fatal") {
+		im.notice(s.src, "as in Debezium, this has no effect if the existing publication omits updates. "+
+			"In the relay's own file, that combination is an error, so write warn there")
+	}
 	im.emit(o, s)
 }
 

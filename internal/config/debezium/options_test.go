@@ -38,7 +38,7 @@ func TestOptions(t *testing.T) {
 		{name: "names of fields", options: []string{r + "field.name.adjustment.mode", "avro"}, flags: []string{"field.name.adjustment.mode", "avro"}},
 
 		{name: "skipped updates", options: []string{"skipped.operations", "t, u", r + "table.op.invalid.behavior", "fatal"}, flags: []string{"table.op.invalid.behavior", "(unset)"}, says: "~filters out updates"},
-		{name: "updates", options: []string{"skipped.operations", "d,t", r + "table.op.invalid.behavior", "fatal"}, flags: []string{"table.op.invalid.behavior", "fatal"}},
+		{name: "updates", options: []string{"skipped.operations", "d,t", r + "table.op.invalid.behavior", "fatal"}, flags: []string{"table.op.invalid.behavior", "fatal"}, says: "~no effect if the existing publication omits updates"},
 		{name: "skipped inserts", options: []string{"skipped.operations", "c"}, says: "!it skips inserts"},
 		{name: "placement", options: []string{r + "table.fields.additional.placement", " a:header, b : envelope:c,d:partition"}, flags: []string{"table.fields.additional.placement", " a:header, b : envelope:c,d:partition"}},
 		{name: "tracing", options: []string{r + "tracing.operation.name", "x"}, says: "~if -tracing.span.context.field"},
