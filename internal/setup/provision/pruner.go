@@ -41,6 +41,9 @@ func (p *planner) addPrunerProblem(err error) {
 // options name no role for the pruner, one of them takes the relay's place, so that the relay's role gains nothing for it.
 func (p *planner) choosePruners() {
 	p.pruner = p.Pruner
+	if p.NothingToPrune && !p.prunerHasRun {
+		p.pruner = Role{}
+	}
 	state, store := p.PrunerState.SQL(), p.Script.Progress.SQL()
 	for _, name := range p.stateWriters {
 		deletes := slices.ContainsFunc(p.outboxes, func(t *table) bool { return p.held[privilege{name, t.SQL(), "DELETE"}] })
