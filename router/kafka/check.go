@@ -169,11 +169,11 @@ func (k *checker) facts(s *Facts, want Topics) error {
 	if err := k.topics(s, want); err != nil {
 		return err
 	}
-	if want.Trial != "" && s.named(want.Trial) && k.cfg.TopicCreation.Enable {
-		if t := k.toBeCreated(want.Trial); t.Err != nil || t.ConfigErr != nil {
+	if want.Trial != "" && s.named(want.Trial) {
+		t := k.toBeCreated(want.Trial)
+		s.Trial = t.New
+		if t.New == nil && k.cfg.TopicCreation.Enable { // without that option, nobody has asked for new topics
 			s.Topics = append(s.Topics, t)
-		} else {
-			s.Trial = t.New
 		}
 	}
 	return nil
@@ -241,11 +241,8 @@ func (s *Facts) named(topic string) bool {
 func (k *checker) topic(m *sarama.TopicMetadata) TopicFacts {
 	t := TopicFacts{Name: m.Name, Partitions: len(m.Partitions)}
 	switch {
-	case m.Err == sarama.ErrUnknownTopicOrPartition && k.cfg.creates(m.Name):
-		return k.toBeCreated(m.Name)
 	case m.Err == sarama.ErrUnknownTopicOrPartition:
-		t.Missing, t.Err = true, k.leftToBrokers(m.Name)
-		return t
+		return k.toBeCreated(m.Name)
 	case classify(m.Err) == topicRefused, classify(m.Err) == denied:
 		t.Err = &ConfigError{Option: "ACL on topic " + m.Name, Err: fmt.Errorf("%s (%w)", codeName(m.Err), m.Err)}
 		return t
@@ -293,13 +290,15 @@ func (k *checker) limits(topic string) (minInSync, maxBytes int, err error) {
 // toBeCreated has the cluster validate the creation of a missing topic, without creating it.
 func (k *checker) toBeCreated(name string) TopicFacts {
 	t := TopicFacts{Name: name, Missing: true}
-	switch made, err := k.conn.createTopic(k.cfg, name, true); {
+	switch made, err := k.conn.createMissing(k.cfg, name, true); {
 	case err != nil:
 		t.Err = err
+	case made.creator != byRelay:
+		t.Err = notCreated(name, made)
 	case made.code == sarama.ErrNotController:
 		t.ConfigErr = k.notController()
 	case made.code == sarama.ErrNoError:
-		t.New = made.newTopic()
+		t.New = &made.NewTopic
 	default:
 		t.Err = k.creationError(name, made)
 	}
@@ -319,38 +318,16 @@ func (k *checker) creationError(name string, made creation) error {
 	case sarama.ErrRequestTimedOut, sarama.ErrThrottlingQuotaExceeded:
 		return err
 	case sarama.ErrInvalidReplicationFactor:
-		return &ConfigError{Option: k.cfg.replicationOption(name), Err: err}
+		return &ConfigError{Option: k.cfg.ReplicationOption(name), Err: err}
 	}
 	return &ConfigError{Option: "topic.creation.enable", Err: err}
 }
 
-// leftToBrokers is nil if brokers create a missing topic when its first record comes.
-func (k *checker) leftToBrokers(name string) error {
-	const setting = "auto.create.topics.enable"
-	value, err := k.brokerSetting(setting)
-	switch {
-	case err != nil:
-		err = fmt.Errorf("topic %q does not exist, and the brokers' auto.create.topics.enable cannot be read: %w", name, err)
-	case value == "true":
-		return nil
-	default:
-		err = fmt.Errorf("topic %q does not exist (or the principal may not describe it), and the brokers' %s is off: its records would wait", name, setting)
+// notCreated is the error about a missing topic that is left to another creator.
+func notCreated(name string, made creation) error {
+	effect := "its records would wait"
+	if made.creator == byService {
+		effect += ", unless the cluster creates topics automatically"
 	}
-	return &ConfigError{Option: "topic.creation.enable", Err: err}
-}
-
-// brokerSetting asks a broker about itself: each tells its own settings only.
-func (k *checker) brokerSetting(name string) (string, error) {
-	addrs := k.brokerAddrs()
-	c, failed := connector(k.connect).toAny(k.ctx, addrs)
-	if c == nil {
-		return "", failed
-	}
-	defer c.close()
-	b := k.brokers[slices.Index(addrs, c.addr)]
-	found, err := c.settings(sarama.BrokerResource, fmt.Sprint(b.ID()), name)
-	if err == nil && found[name] == "" {
-		err = fmt.Errorf("broker %s does not report %s", c.addr, name)
-	}
-	return found[name], err
+	return &ConfigError{Option: "topic.creation.enable", Err: fmt.Errorf("topic %q does not exist, and %s; %s", name, made.text, effect)}
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -20,39 +21,29 @@ const minInSyncSetting = "min.insync.replicas"
 // unsetReplicas, as a replication factor, leaves the choice to replicaChoices.
 const unsetReplicas = 0
 
-// durability is how safely a topic stores its records. A field is 0 if the cluster does not report it.
-type durability struct {
-	replicas  int
-	minInSync int
-}
-
-// durabilityOf reads a response to CreateTopics. It reports these values since Kafka 2.4, and only to a principal
+// reportedTopic reads a response to CreateTopics. It reports the topic's values since Kafka 2.4, and only to a principal
 // with DescribeConfigs on the topic.
-func durabilityOf(result *sarama.CreatableTopicResult) (d durability) {
+func reportedTopic(result *sarama.CreatableTopicResult) (topic NewTopic) {
 	if result == nil {
-		return d
+		return topic
 	}
-	d.replicas = max(0, int(result.ReplicationFactor))
+	topic.Replicas = max(0, int(result.ReplicationFactor))
+	topic.HiddenDefaults = result.TopicConfigErrorCode == sarama.ErrTopicAuthorizationFailed
 	if setting := result.Configs[minInSyncSetting]; setting != nil && setting.Value != nil {
-		d.minInSync, _ = strconv.Atoi(*setting.Value)
+		topic.MinInSync, _ = strconv.Atoi(*setting.Value)
 	}
-	return d
+	return topic
 }
 
 // tryDefaults validates a topic without settings, to learn what the cluster gives one that does not ask for more.
-func (c *conn) tryDefaults(cfg *Config, name string, spec topicSpec) (creation, error) {
+func (r topicRequest) tryDefaults(spec topicSpec) (creation, error) {
 	spec.replicas, spec.settings = cmp.Or(spec.replicas, brokerDefault), nil
-	trial, err := c.createWithSettings(cfg, name, spec, true)
-	if err != nil || !trial.isVerdictOnSettings() {
-		return trial, err
+	trial, err := r.validating().createWithSettings(spec)
+	// With KRaft, the trial shows the controller's minimum, but the brokers enforce their own.
+	if trial.MinInSync < safeMinInSync {
+		trial.MinInSync = max(trial.MinInSync, r.brokers.number(minInSyncSetting))
 	}
-	// With KRaft, the trial shows the controller's minimum, but the brokers enforce their own. Reading that needs
-	// DescribeConfigs on the cluster, so it is optional.
-	if trial.minInSync < safeMinInSync {
-		minimum, _ := c.brokerNumber(cfg, name, minInSyncSetting)
-		trial.minInSync = max(trial.minInSync, minimum)
-	}
-	return trial, nil
+	return trial, err
 }
 
 // replicaChoices returns the replication factors to request, until the cluster accepts one. Counting the listed
@@ -68,17 +59,45 @@ func replicaChoices(configured, clusterDefault int) []int {
 	return append(choices, brokerDefault)
 }
 
-// withReplicas returns the spec with a replication factor, and the minimum of in-sync replicas that it allows. It
-// sets no minimum if the cluster's own is unknown, because that may be higher.
-func (s topicSpec) withReplicas(replicas int, cluster durability) topicSpec {
-	s.replicas = replicas
-	if replicas == brokerDefault {
-		replicas = cluster.replicas
+// createWithReplicas requests the topic with one of the replicaChoices, and the minimum of in-sync replicas that suits it.
+func (r topicRequest) createWithReplicas(spec topicSpec, choice int, cluster NewTopic) (creation, error) {
+	replicas := choice
+	if choice == brokerDefault {
+		replicas = cluster.Replicas
 	}
-	if replicas >= safeReplicas && cluster.minInSync == 1 {
-		s.settings = append(slices.Clip(s.settings), topicSetting{minInSyncSetting, strconv.Itoa(safeMinInSync)})
+	lacksReplicas := spec.replicas == unsetReplicas && r.lacksBrokersFor(replicas)
+	needsMinimum := spec.replicas != brokerDefault && needsSafeMinimum(replicas, cluster)
+	// With a minimum of 2, a topic would accept no record until a second broker runs, which may be never.
+	lacksMinimum := needsMinimum && len(r.brokers.listed) < safeMinInSync
+	spec.replicas = choice
+	switch {
+	case lacksReplicas && r.isWaiting(r.cfg.brokerWaits.forReplicas):
+		return r.waitForReplicas(), nil
+	case lacksMinimum && r.isWaiting(r.cfg.brokerWaits.forMinimum):
+		// A cluster that has never had more than one broker rejects the replicas, and is not waited for.
+		if trial, err := r.validating().createWithSettings(spec); err != nil || trial.code != sarama.ErrNoError {
+			return trial, err
+		}
+		return r.waitForMinimum(), nil
+	case needsMinimum && !lacksMinimum:
+		spec.settings = append(slices.Clip(spec.settings), topicSetting{minInSyncSetting, strconv.Itoa(safeMinInSync)})
+	case 0 < replicas && replicas < cluster.MinInSync && !r.conn.versions.capsMinInSync() && !r.validate:
+		return withheld(fmt.Sprintf("with %d replicas, it would accept no record, because the cluster's %s is %d. "+
+			"Set %s to at least that, or create the topic with a lower minimum", replicas, minInSyncSetting, cluster.MinInSync, r.cfg.ReplicationOption(r.name))), nil
 	}
-	return s
+	made, err := r.createWithSettings(spec)
+	made.MissingBrokers = lacksReplicas || lacksMinimum
+	return made, err
+}
+
+// needsSafeMinimum reports whether a topic must ask for safeMinInSync. If the cluster's own minimum is unknown, it is
+// most likely Kafka's default, and with three replicas a higher one would stop the topic whenever a broker restarts.
+func needsSafeMinimum(replicas int, cluster NewTopic) bool {
+	if cluster.MinInSync == 0 {
+		hasNoSuchSetting := cluster.Replicas > 0 && !cluster.HiddenDefaults // as with Redpanda, which waits for a majority
+		return replicas == safeReplicas && !hasNoSuchSetting
+	}
+	return replicas >= safeReplicas && cluster.MinInSync < safeMinInSync
 }
 
 // AdvisedReplicas returns the replication factor for a topic that the operator creates by hand, as an argument for

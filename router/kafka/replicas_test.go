@@ -69,10 +69,13 @@ func TestRealKafkaGetsReplicatedTopics(t *testing.T) {
 
 // service answers CreateTopics as a cluster with these defaults and rules would.
 type service struct {
+	mu sync.Mutex // guards the fields while it serves
+
 	brokers          int16
 	defaultReplicas  int16
 	defaultMinInSync int
 	hidesDefaults    bool // as from a principal without DescribeConfigs
+	lacksMinimum     bool // as a service that has no min.insync.replicas
 	rejectsReplicas  bool
 	rejectsSettings  bool
 	failingTrials    int
@@ -97,62 +100,70 @@ func (s *service) create(req *kmsg.CreateTopicsRequest) (kmsg.CreateTopicsRespon
 		verdict.ErrorCode = kerr.InvalidReplicationFactor.Code
 	case s.rejectsReplicas && replicas != s.defaultReplicas, s.rejectsSettings && len(topic.Configs) > 0:
 		verdict.ErrorCode = kerr.PolicyViolation.Code
-	case !s.hidesDefaults:
+	case s.hidesDefaults:
+		verdict.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+	case s.lacksMinimum:
+		verdict.ReplicationFactor = replicas
+	default:
 		verdict.ReplicationFactor = replicas
 		verdict.Configs = []kmsg.CreateTopicsResponseTopicConfig{{Name: "min.insync.replicas", Value: &minInSync}}
 	}
 	return verdict, fmt.Sprintf("%d/%s", replicas, minInSync)
 }
 
+// serve lets s answer CreateTopics. The returned function gives the replicas and the minimum of the last topic created.
+func (c *cluster) serve(s *service) (created func() string) {
+	var last string
+	c.ControlKey(int16(kmsg.CreateTopics), func(generic kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		req := generic.(*kmsg.CreateTopicsRequest)
+		verdict, durability := s.create(req)
+		if verdict.ErrorCode == 0 && !req.ValidateOnly {
+			last = durability
+			req.Topics[0].ReplicationFactor = 1 // the fake would reject replicas on brokers that are down
+			return nil, nil, false
+		}
+		resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+		resp.Topics = append(resp.Topics, verdict)
+		return resp, nil, true
+	})
+	return func() string {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return last
+	}
+}
+
 func TestReplicasOfNewTopics(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		service       service
+		service       *service
 		want, warning string
 	}{
-		"Kafka's defaults":   {service{brokers: 5, defaultReplicas: 1, defaultMinInSync: 1}, "3/2", ""},
-		"two brokers":        {service{brokers: 2, defaultReplicas: 1, defaultMinInSync: 1}, "2/1", ""},
-		"one broker":         {service{brokers: 1, defaultReplicas: 1, defaultMinInSync: 1}, "1/1", ""},
-		"only no minimum":    {service{brokers: 3, defaultReplicas: 3, defaultMinInSync: 1}, "3/2", ""},
-		"higher defaults":    {service{brokers: 5, defaultReplicas: 5, defaultMinInSync: 3}, "5/3", ""},
-		"a trial times out":  {service{brokers: 5, defaultReplicas: 5, defaultMinInSync: 3, failingTrials: 1}, "5/3", ""},
-		"unreadable minimum": {service{brokers: 5, defaultReplicas: 5, defaultMinInSync: 3, hidesDefaults: true}, "3/3", "without DescribeConfigs"},
-		"settings rejected":  {service{brokers: 3, defaultReplicas: 1, defaultMinInSync: 1, rejectsSettings: true}, "3/1", "min.insync.replicas=2"},
-		"replicas rejected":  {service{brokers: 3, defaultReplicas: 1, defaultMinInSync: 1, rejectsReplicas: true}, "1/1", "replication.factor=3"},
+		"Kafka's defaults":    {&service{brokers: 5, defaultReplicas: 1, defaultMinInSync: 1}, "3/2", ""},
+		"two brokers":         {&service{brokers: 2, defaultReplicas: 1, defaultMinInSync: 1}, "2/1", ""},
+		"one broker":          {&service{brokers: 1, defaultReplicas: 1, defaultMinInSync: 1}, "1/1", ""},
+		"only no minimum":     {&service{brokers: 3, defaultReplicas: 3, defaultMinInSync: 1}, "3/2", ""},
+		"higher defaults":     {&service{brokers: 5, defaultReplicas: 5, defaultMinInSync: 3}, "5/3", ""},
+		"a trial times out":   {&service{brokers: 5, defaultReplicas: 5, defaultMinInSync: 3, failingTrials: 1}, "5/3", ""},
+		"unreadable defaults": {&service{brokers: 3, defaultReplicas: 1, defaultMinInSync: 1, hidesDefaults: true}, "3/2", "without DescribeConfigs"},
+		"no such setting":     {&service{brokers: 3, defaultReplicas: 3, lacksMinimum: true, rejectsSettings: true}, "3/0", ""},
+		"settings rejected":   {&service{brokers: 3, defaultReplicas: 1, defaultMinInSync: 1, rejectsSettings: true}, "3/1", "min.insync.replicas=2"},
+		"replicas rejected":   {&service{brokers: 3, defaultReplicas: 1, defaultMinInSync: 1, rejectsReplicas: true}, "1/1", "replication.factor=3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, kfake.NumBrokers(int(test.service.brokers)))
-			c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				c.KeepControl()
-				resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-				resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.ClusterAuthorizationFailed.Code}}
-				return resp, nil, true
-			})
-			var mu sync.Mutex
-			var created string
-			c.ControlKey(int16(kmsg.CreateTopics), func(generic kmsg.Request) (kmsg.Response, error, bool) {
-				c.KeepControl()
-				mu.Lock()
-				defer mu.Unlock()
-				req := generic.(*kmsg.CreateTopicsRequest)
-				verdict, durability := test.service.create(req)
-				if verdict.ErrorCode == 0 && !req.ValidateOnly {
-					created = durability
-					return nil, nil, false
-				}
-				resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-				resp.Topics = append(resp.Topics, verdict)
-				return resp, nil, true
-			})
+			c.reportSettings(nil)
+			created := c.serve(test.service)
 			cfg := c.config()
 			cfg.TopicCreation.Enable = true
 			r := newRig(t, cfg)
 			r.runAll(t, newSource(message("a", "k", 1)))
-			mu.Lock()
-			defer mu.Unlock()
-			if created != test.want {
-				t.Errorf("the topic has replicas and a minimum of %s, want %s", created, test.want)
+			if got := created(); got != test.want {
+				t.Errorf("the topic has replicas and a minimum of %s, want %s", got, test.want)
 			}
 			if log := r.log.String(); !containsAll(log, test.warning) || containsAll(log, "new topic") != (test.warning != "") {
 				t.Errorf("want the warning %q in the log:\n%s", test.warning, log)

@@ -54,7 +54,8 @@ func TestSilentBootstrapServersDelayNothing(t *testing.T) {
 			c := newCluster(t, kfake.SeedTopics(1, "a"))
 			cfg := c.config()
 			cfg.RequestTimeout = deadline
-			for range 8 { // the producer shuffles them
+			cfg.TopicCreation.ReplicationFactor = 1 // or the receipts topic would wait for the silent servers
+			for range 8 {                           // the producer shuffles them
 				silent := newLink(t, c.Addrs()[0])
 				silent.SetBoth(faultproxy.Faults{Stall: true})
 				cfg.BootstrapServers = append([]string{silent.Addr()}, cfg.BootstrapServers...)

@@ -4,9 +4,10 @@ import "github.com/outbox-relay/outbox-relay/internal/base/repair"
 
 // The keys of the APIs that reveal what a broker supports.
 const (
-	createTopicsKey  = 19
-	addPartitionsKey = 24 // AddPartitionsToTxn
-	endTxnKey        = 26
+	createTopicsKey    = 19
+	addPartitionsKey   = 24 // AddPartitionsToTxn
+	endTxnKey          = 26
+	describeConfigsKey = 32
 )
 
 // apiVersions is the highest version of each API that a broker lists.
@@ -14,6 +15,12 @@ type apiVersions map[int16]int16
 
 // acceptsTopicDefaults is true from Kafka 2.4.
 func (v apiVersions) acceptsTopicDefaults() bool { return v[createTopicsKey] >= 4 }
+
+// produceOfKafka37 is the highest version of Produce in Kafka 3.7. Patch releases have the same API versions.
+const produceOfKafka37 = 10
+
+// capsMinInSync is true from Kafka 3.7, which requires no more in-sync replicas than a topic has replicas.
+func (v apiVersions) capsMinInSync() bool { return v[produceKey] >= produceOfKafka37 }
 
 func (v apiVersions) hasTransactions() bool {
 	_, add := v[addPartitionsKey]
@@ -23,10 +30,7 @@ func (v apiVersions) hasTransactions() bool {
 
 // transactionRisk says why transactions may be unsafe on this broker, or returns "".
 func (v apiVersions) transactionRisk(compression string) string {
-	const (
-		verifyingAddPartitions = 4  // Kafka 3.6 (KIP-890)
-		produceOfKafka37       = 10 // patch releases have the same API versions
-	)
+	const verifyingAddPartitions = 4 // Kafka 3.6 (KIP-890)
 	switch {
 	case v[addPartitionsKey] < verifyingAddPartitions:
 		return "the broker has the API versions of a Kafka before 3.6, where a delayed request can leave a transaction hanging " +

@@ -1,5 +1,6 @@
 // Package brokers_test runs the relay against the oldest Kafka releases that it supports, and
-// the last of 3.x. It downloads and starts each of them, so only make brokers runs it.
+// the last of 3.x, and has it create topics on clusters of three brokers. It downloads and starts
+// each of them, so only make brokers runs it.
 package brokers_test
 
 import (
@@ -25,9 +26,7 @@ const (
 func TestMain(m *testing.M) { os.Exit(proctest.WithShared(m).Run()) }
 
 func TestReleases(t *testing.T) {
-	if os.Getenv(envEnable) == "" {
-		t.Skip("runs only with make brokers")
-	}
+	needBrokers(t)
 	for version, transactions := range map[string]bool{"2.1.1": false, "3.6.1": true, "3.9.1": true} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

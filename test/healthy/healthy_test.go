@@ -15,7 +15,7 @@ type risk struct {
 
 var (
 	oneReplica = risk{
-		message: regexp.MustCompile(`^it has one replica: records are lost if that broker's disk fails$`),
+		message: regexp.MustCompile(`^(for a new topic: )?it has one replica: records are lost if that broker's disk fails$`),
 		reason:  "the test's Kafka has one broker",
 	}
 	onlyInSlot = risk{

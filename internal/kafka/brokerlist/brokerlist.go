@@ -5,14 +5,16 @@ package brokerlist
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/IBM/sarama"
 )
 
 // List holds the addresses from the latest metadata. The zero value is empty. It is safe for concurrent use.
 type List struct {
-	mu    sync.Mutex
-	addrs []string
+	mu      sync.Mutex
+	addrs   []string
+	resized time.Time
 }
 
 // Learn replaces the addresses. A broker that is still starting can list none, which changes nothing.
@@ -20,20 +22,30 @@ func (l *List) Learn(brokers []*sarama.Broker) {
 	if len(brokers) == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.addrs = l.addrs[:0]
-	for _, broker := range brokers {
-		l.addrs = append(l.addrs, broker.Addr())
+	addrs := make([]string, len(brokers))
+	for i, broker := range brokers {
+		addrs[i] = broker.Addr()
 	}
+	l.replace(addrs)
 }
 
 // Copy replaces the addresses with those of another list.
-func (l *List) Copy(other *List) {
-	addrs := other.After(nil)
+func (l *List) Copy(other *List) { l.replace(other.After(nil)) }
+
+func (l *List) replace(addrs []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(addrs) != len(l.addrs) {
+		l.resized = time.Now()
+	}
 	l.addrs = addrs
+}
+
+// Resized returns when the list last got another number of brokers.
+func (l *List) Resized() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.resized
 }
 
 // After returns the bootstrap servers and then the learned brokers, each once.

@@ -32,11 +32,11 @@ func brokenClusters(refusing string) []broken {
 		{name: "more must acknowledge than there are", brokers: 3, replicas: 2, settings: map[string]string{"min.insync.replicas": "3"}, check: "kafka.topic orders", level: check.Error, code: 2, message: "older brokers accept no record", repair: "min.insync.replicas=2"},
 		{name: "smaller records", brokers: 3, replicas: 3, settings: map[string]string{"min.insync.replicas": "2", "max.message.bytes": "1000"}, check: "kafka.topic orders", level: check.Warning, message: "max.message.bytes 1000", repair: "max.message.bytes=1048576"},
 		{name: "no topic, and brokers that do not say whether they make it", brokers: 1, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "-topic.creation.enable"},
-		{name: "topic to be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation.Enable = true }, check: "kafka.topic orders", level: check.OK, message: "can be created"},
+		{name: "topic to be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation.Enable = true }, check: "kafka.topic orders", level: check.Warning, message: "for a new topic: it has one replica"},
 		{name: "replicas of a new topic", brokers: 3, options: createAtController, check: "kafka.topic orders", level: check.OK, message: "can be created (replicas: 3, min.insync.replicas: 2)"},
 		{name: "replicas of a topic to create by hand", brokers: 3, check: "kafka.topic orders", level: check.Error, code: 2, message: "does not exist", repair: "--replication-factor 3"},
 		{name: "topic that cannot be made", brokers: 1, options: func(r *rig) { r.config.Kafka.TopicCreation = kafka.TopicCreation{Enable: true, ReplicationFactor: 3} }, check: "kafka.topic orders", level: check.Error, code: 2, message: "INVALID_REPLICATION_FACTOR"},
-		{name: "dead letters' topic to be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters.Topic = "dlq" }, check: "kafka.topic dlq", level: check.OK, message: "can be created"},
+		{name: "dead letters' topic to be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters.Topic = "dlq" }, check: "kafka.topic dlq", level: check.Warning, message: "for a new topic: it has one replica"},
 		{name: "dead letters' topic that cannot be made", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.DeadLetters = kafka.DeadLetters{Topic: "dlq", ReplicationFactor: 3} }, check: "kafka.topic dlq", level: check.Error, code: 2, message: "errors.deadletterqueue.topic.replication.factor"},
 		{name: "one address of two", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = append(r.config.Kafka.BootstrapServers, refusing) }, check: "kafka.bootstrap.servers", level: check.Warning, message: "refused"},
 		{name: "no address", brokers: 1, replicas: 1, options: func(r *rig) { r.config.Kafka.BootstrapServers = []string{refusing} }, check: "kafka.bootstrap.servers", level: check.Error, code: 1, message: "refused"},
@@ -130,6 +130,9 @@ func TestPatterns(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, nil)
 			r.router.RouteTopicRegex, r.router.RouteTopicReplacement = "(.*)", replacement
+			bootstrap, _ := kafkatest.NewFake(t, 2, []string{"outbox.event.Order"}, kfake.NumBrokers(3)) // one replica would get a warning
+			r.config.Kafka.BootstrapServers = strings.Split(bootstrap, ",")
+			createAtController(r)
 			r.config.Kafka.TopicCreation.Enable = replacement != "other.$1"
 			b.in(t, r.run(t))
 		})

@@ -106,13 +106,17 @@ func (c *Cluster) tryStart(ctx context.Context) error {
 	if err := c.format(ctx); err != nil {
 		return err
 	}
-	for i := range c.nodes {
+	started := len(c.nodes)
+	if c.config.Growing {
+		started = 1
+	}
+	for i := range started {
 		if err := c.spawn(i); err != nil {
 			return err
 		}
 	}
-	for i := range c.nodes {
-		if err := c.awaitReady(ctx, i, len(c.nodes)); err != nil {
+	for i := range started {
+		if err := c.awaitReady(ctx, i, started); err != nil {
 			return errors.Join(err, c.killAll())
 		}
 	}

@@ -17,6 +17,10 @@ type Config struct {
 	// Brokers is 1 or 3. Each is broker and controller; of three, one may be down. Defaults to 1.
 	Brokers int
 
+	// Growing makes the first broker the only controller, so that it works alone, and starts no other. Those register
+	// when StartBroker starts them.
+	Growing bool
+
 	// Settings are lines of server.properties for all brokers and override the defaults of this package, among them
 	// auto.create.topics.enable=false.
 	Settings map[string]string
@@ -94,6 +98,13 @@ func (c Config) properties(nodes []node, i int, dataDir string) string {
 		"share.coordinator.state.topic.replication.factor": fmt.Sprint(len(nodes)),
 		"share.coordinator.state.topic.min.isr":            "1",
 		"group.initial.rebalance.delay.ms":                 "0",
+	}
+	if c.Growing {
+		settings["controller.quorum.voters"] = voters[0]
+		if i > 0 {
+			settings["process.roles"] = "broker"
+			settings["listeners"] = strings.Replace(listeners, ",CONTROLLER://"+nodes[i].addr(1), "", 1)
+		}
 	}
 	if c.usesZooKeeper() {
 		adaptToZooKeeper(settings, nodes[i])
