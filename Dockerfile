@@ -16,7 +16,10 @@ ARG VERSION=devel
 # A default value here would override the target platform that BuildKit provides.
 ARG TARGETOS
 ARG TARGETARCH
-RUN CGO_ENABLED=0 GOOS=${TARGETOS} GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/ ./cmd/outbox-relay ./cmd/outbox-pruner
+# In the image, both programs listen on all interfaces by default, because probes and scrapes come from outside the container.
+RUN CGO_ENABLED=0 GOOS=${TARGETOS} GOARCH=${TARGETARCH} go build -trimpath \
+    -ldflags "-s -w -X main.version=${VERSION} -X github.com/outbox-relay/outbox-relay/internal/process/web.defaultHost=" \
+    -o /out/ ./cmd/outbox-relay ./cmd/outbox-pruner
 RUN GOOS=${TARGETOS} GOARCH=${TARGETARCH} bash deploy/packaging/licenses.sh /out/licenses && cp LICENSE /out/licenses/
 
 # The base image provides public CA certificates and a non-root user.

@@ -14,6 +14,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/process/buildinfo"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
+	"github.com/outbox-relay/outbox-relay/internal/process/web"
 	"github.com/outbox-relay/outbox-relay/internal/process/webserver"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prune"
 	"github.com/outbox-relay/outbox-relay/internal/pruner/prunerconfig"
@@ -62,7 +63,8 @@ func serve(ctx context.Context, p daemon.Process, s *prunerconfig.Settings) erro
 	if err := server.Listen(ctx); err != nil {
 		return daemon.Configuration(err)
 	}
-	log.Info().Str("version", s.Version).Str("database", s.Database.Name()).Str("listen", server.Addr()).Msg(program + " started")
+	line := log.Info().Str("version", s.Version).Str("database", s.Database.Name())
+	web.DescribeListener(line, server.Addr()).Msg(program + " started")
 	return finish(log, server.Together(ctx, p.Env, pruner.Run))
 }
 

@@ -129,7 +129,7 @@ func (s *Service) logStart() {
 		Str("slot", source.Slot).Str("publication", source.Publication).Stringer("tables", source.Tables).
 		Strs("brokers", s.settings.Kafka.BootstrapServers)
 	if s.host.Listen != nil {
-		line = line.Str("listen", s.host.Listen())
+		line = web.DescribeListener(line, s.host.Listen())
 	}
 	line.Msg("outbox-relay started")
 }

@@ -38,9 +38,10 @@ type Config struct {
 	Log        zerolog.Logger
 }
 
-// Declare declares the options of the endpoint. address is the default.
-func (c *Config) Declare(g *options.Group, address string) {
-	g.String(&c.ListenAddress, "web.listen-address", address, "`host:port` for /metrics, /livez, /readyz and /status", options.NotEmpty())
+// Declare declares the options of the endpoint. port is that of the default address.
+func (c *Config) Declare(g *options.Group, port int) {
+	g.String(&c.ListenAddress, "web.listen-address", defaultAddress(port),
+		"`host:port` for /metrics, /livez, /readyz and /status; without a host, it listens on all interfaces, as the container image does by default", options.NotEmpty())
 	g.String(&c.ConfigFile, "web.config.file", "", "`file` that enables TLS and basic authentication, in the Prometheus exporter-toolkit format", options.Path())
 	g.Bool(&c.PProf, "web.pprof", false, "serve pprof profiles under /debug/pprof/")
 }

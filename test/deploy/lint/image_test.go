@@ -45,6 +45,23 @@ func TestImageBuilds(t *testing.T) {
 			t.Errorf("%s needs libraries:\n%s", name, linked)
 		}
 	}
+	checkListenAddresses(t, out)
+}
+
+// checkListenAddresses checks that the image's programs can be probed from outside, unless a file names another address.
+func checkListenAddresses(t *testing.T, dir string) {
+	t.Helper()
+	for name, address := range map[string]string{"outbox-relay": ":9290", "outbox-pruner": ":9291"} {
+		help, err := exec.CommandContext(t.Context(), filepath.Join(dir, name), "-help", "all").Output()
+		if err != nil || !strings.Contains(string(help), "-web.listen-address host:port (default "+address+")") {
+			t.Errorf("the default of %s is not %s: %v", name, address, err)
+		}
+	}
+	file := filepath.Join(root, "deploy/systemd/outbox.conf")
+	options, err := exec.CommandContext(t.Context(), filepath.Join(dir, "outbox-relay"), "-config", file, "-config.print").Output()
+	if err != nil || !strings.Contains(string(options), "web.listen-address=127.0.0.1:9290") {
+		t.Errorf("the file's address does not apply (%v):\n%s", err, options)
+	}
 }
 
 // buildCommand joins the commands of the Dockerfile's build stage. A warning of the linter is an error here.
