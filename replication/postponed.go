@@ -23,7 +23,7 @@ func (r *knownRelation) showsConstraints() bool {
 	return slices.ContainsFunc(r.Columns, func(c schema.Column) bool { return c.NotNull })
 }
 
-// dependsOnCatalog reports whether an outdated description could reject a NULL of the row, or replace it with an old default.
+// dependsOnCatalog reports whether an outdated description could reject a NULL of the row, or give it a schema with an old default.
 func (r *knownRelation) dependsOnCatalog(values []schema.Datum) bool {
 	for i, value := range values {
 		if col := &r.Columns[i]; value.Kind == schema.Null && (col.NotNull || col.Default != nil) {
