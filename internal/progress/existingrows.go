@@ -18,11 +18,16 @@ func RequireSnapshotMode(tables []dbstate.Name) error {
 	if len(tables) == 0 {
 		return nil
 	}
+	return ChooseSnapshotMode(tables).Problem()
+}
+
+// ChooseSnapshotMode returns the procedure of RequireSnapshotMode, for a caller that has more to say. Its first alternative sends the rows.
+func ChooseSnapshotMode(tables []dbstate.Name) *repair.Procedure {
 	which := tables[0].String()
 	if len(tables) > 1 {
 		which += fmt.Sprintf(" and %d more", len(tables)-1)
 	}
-	choice := repair.Procedure{
+	return &repair.Procedure{
 		Cause: errclass.Configuration.Problem(AboutExistingRows, "the relay cannot tell whether the existing rows of %s were already sent", which),
 		Alternatives: []repair.Step{
 			repair.Do("To send them before any new event, set " + repair.Setting("snapshot.mode", "initial")).WithUnsortedSnapshot(),
@@ -30,5 +35,4 @@ func RequireSnapshotMode(tables []dbstate.Name) error {
 		},
 		Link: "docs/setup.md#existing-rows",
 	}
-	return choice.Problem()
 }

@@ -55,7 +55,7 @@ func (c *config) checkDeleted(ctx context.Context, conn *pgx.Conn, publication s
 
 // searchSlot is checkDeleted for a relay. The search takes as long as decoding the backlog, so it is reported.
 func (s *Session) searchSlot(ctx context.Context, rows []progress.Row, cause progress.RecoveryCause) error {
-	if s.stream.Publication == "" || !anyCheckpoint(rows) {
+	if s.cfg.SlotPublication == "" || !anyCheckpoint(rows) {
 		return nil
 	}
 	if report := s.stream.OnSearch; report != nil {
@@ -64,7 +64,7 @@ func (s *Session) searchSlot(ctx context.Context, rows []progress.Row, cause pro
 	}
 	started := time.Now()
 	s.cfg.Log.Info().Str("cause", string(cause)).Msg("searching the replication slot for events whose rows were deleted, before a slot recovery")
-	err := s.cfg.checkDeleted(ctx, s.link.conn, s.stream.Publication, rows, cause)
+	err := s.cfg.checkDeleted(ctx, s.link.conn, s.cfg.SlotPublication, rows, cause)
 	switch {
 	case err == nil:
 		s.cfg.Log.Info().Stringer("took", time.Since(started).Round(time.Millisecond)).Msg("the search of the replication slot has ended")

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
@@ -37,9 +39,24 @@ func (t *table) storePublicationsIfCovered() {
 	}
 }
 
-// publicationsChanged reports whether the row has a version, and it is not the current one.
-func publicationsChanged(row *progress.Row, current map[uint32]string) bool {
-	return row.State.Publications != "" && row.State.Publications != current[row.OID]
+// changedPublication returns the tables for which the slot's publication has changed since their rows stored a version.
+// Only that publication decides what the slot holds, so those of other programs do not count. It must run in a transaction.
+func (c *config) changedPublication(ctx context.Context, conn *pgx.Conn, rows []progress.Row) (map[uint32]bool, error) {
+	current, err := dbstate.PublicationVersions(ctx, conn, progress.OIDs(rows))
+	if err != nil {
+		return nil, err
+	}
+	changed := make(map[uint32]bool)
+	for _, row := range rows {
+		if stored := row.State.Publications; stored != "" && stored != current[row.OID] {
+			unchanged, err := dbstate.PublicationUnchanged(ctx, conn, c.SlotPublication, row.OID, stored)
+			if err != nil {
+				return nil, err
+			}
+			changed[row.OID] = !unchanged
+		}
+	}
+	return changed, nil
 }
 
 // findUncomparable returns a table whose positions are being reused, and for which the stream's publication has changed since
@@ -53,25 +70,14 @@ func (s *Session) findUncomparable(ctx context.Context) (found *table, _ error) 
 		return nil, err
 	}
 	err = s.transact(ctx, func(ctx context.Context) error {
-		current, err := dbstate.PublicationVersions(ctx, s.link.conn, progress.OIDs(rows)) // the last survey may be outdated
-		if err != nil {
-			return err
-		}
+		changed, err := s.cfg.changedPublication(ctx, s.link.conn, rows) // the last survey may be outdated
 		for _, row := range rows {
-			t := s.tables[row.OID]
-			if t == nil || !t.mixed || !row.HasCheckpoint() || !publicationsChanged(&row, current) {
-				continue
-			}
-			unchanged, err := dbstate.PublicationUnchanged(ctx, s.link.conn, s.stream.Publication, row.OID, row.State.Publications)
-			if err != nil {
-				return err
-			}
-			if !unchanged {
+			if t := s.tables[row.OID]; t != nil && t.mixed && row.HasCheckpoint() && changed[row.OID] {
 				found = t
 				break
 			}
 		}
-		return nil
+		return err
 	})
 	return found, err
 }

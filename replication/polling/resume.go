@@ -49,6 +49,9 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 		if o.addDescent(row.Descent(o.numbered, seen)); reset != nil {
 			return nil
 		}
+		if !s.handover.hasSlot.Load() {
+			o.drawnBeforeSlot = seen.Last
+		}
 		o.changes.readAt = started
 		o.verified, o.changes.last, o.changes.moved = seen.Now, seen.Last, seen.Highest != 0
 		vacant := seen.Vacant(&row.Cursor)

@@ -38,6 +38,8 @@ type Visitor struct {
 	Message func(message []byte) error
 	// Oversized replaces Message for an insert above the connection's limit for rows, which stays on the server.
 	Oversized func(relation uint32)
+	// Satisfied reports, between two steps, that the rest of the slot is not needed. It may be nil.
+	Satisfied func() bool
 }
 
 // Peek passes the messages that wait in a slot to a visitor, up to a WAL position. It reads a temporary copy, so it
@@ -114,7 +116,7 @@ func (c *slotCopy) read(ctx context.Context, until pglogrepl.LSN) error {
 		if (sqlstate.Is(err, configurationLimitExceeded) || sqlstate.Is(err, undefinedObject)) && c.maxMessages > 1 {
 			return errStepTooLarge
 		}
-		if err != nil || (to == until && !c.limited) {
+		if err != nil || (to == until && !c.limited) || (c.visitor.Satisfied != nil && c.visitor.Satisfied()) {
 			return err
 		}
 		previous, c.maxMessages = c.visited, min(2*c.maxMessages, maxLimitedMessages)

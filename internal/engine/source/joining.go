@@ -1,0 +1,119 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/replication/start"
+	"github.com/outbox-relay/outbox-relay/schema"
+)
+
+// A table that is not accepted may have unsent rows, which its new events must not overtake. So the stream passes over those
+// events and sends the other tables, but it confirms nothing from there on, as behind a missing topic. The next session reads them again.
+
+// joiningTables is what a stream has done about the tables that its Admission does not accept.
+type joiningTables struct {
+	*start.Admission
+	// passes says for each table that the stream has met whether its events are sent. It belongs to the stream's goroutine.
+	passes map[uint32]bool
+	// withheld has the first event of each table that does not pass, in the stream's order. It is replaced as a whole.
+	withheld atomic.Pointer[[]withheldEvent]
+}
+
+type withheldEvent struct {
+	table  uint32
+	commit pglogrepl.LSN
+}
+
+func (j *joiningTables) withheldEvents() []withheldEvent {
+	if events := j.withheld.Load(); events != nil {
+		return *events
+	}
+	return nil
+}
+
+func (j *joiningTables) settled(acked pglogrepl.LSN) pglogrepl.LSN {
+	if events := j.withheldEvents(); events != nil {
+		return min(acked, events[0].commit)
+	}
+	return acked
+}
+
+// problem returns why a table's events are not sent, or nil.
+func (j *joiningTables) problem() error {
+	if j.Choice() == nil && j.withheldEvents() != nil {
+		return errUnexamined
+	}
+	return j.Choice()
+}
+
+var errUnexamined = errors.New("the events of a new outbox table wait until its existing rows can be examined; " +
+	"end the transactions that lock the table or write to it")
+
+// withholds reports whether the stream must pass over a row. Once it has, it passes over all later rows of that table.
+func (s *stream) withholds(rel *schema.Relation, commit pglogrepl.LSN) (bool, error) {
+	j, table := &s.joining, rel.OID
+	if passes, met := j.passes[table]; met {
+		return !passes, nil
+	}
+	if !j.Accepts(table) {
+		_, err := s.LookUp("check whether the slot holds every row of "+rel.String(), func(ctx context.Context, conn *pgx.Conn) (struct{}, error) {
+			return struct{}{}, j.Review(ctx, conn, table)
+		})
+		if err != nil {
+			return false, err
+		}
+	}
+	if j.passes[table] = j.Accepts(table); !j.passes[table] {
+		j.withheld.Store(new(append(slices.Clone(j.withheldEvents()), withheldEvent{table: table, commit: commit})))
+	}
+	return !j.passes[table], nil
+}
+
+// reviewInterval is how often the watcher's latest sample is compared with the accepted tables, which takes no query.
+const reviewInterval = time.Second
+
+var errTableAccepted = errclass.Transient.Problem(pinnedsql.ReasonChanged, "the rows of a new outbox table can now be sent")
+
+// reviewTables examines the tables that join, even if they have no new event. It ends the session once the next one can send more.
+func (s *stream) reviewTables(ctx context.Context) {
+	j := &s.joining
+	failures := newMonitorLog(s.report.log, "cannot examine the existing rows of a new table", "the existing rows of new tables can be examined again")
+	var reviewed *start.Sample
+	for logged := ""; ; {
+		if sample := s.report.board.read().slotSample; sample != reviewed && sample != nil && sample.Err == nil {
+			if reviewed = sample; j.NeedsReview(sample.Facts.Tables) {
+				err := pgsession.WithConn(ctx, s.settings.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+					return j.Review(ctx, conn, 0)
+				})
+				if ctx.Err() == nil {
+					failures.observe(err)
+				}
+			}
+		}
+		if j.SnapshotDue() || slices.ContainsFunc(j.withheldEvents(), func(e withheldEvent) bool { return j.Accepts(e.table) }) {
+			s.consumer.Abort(errTableAccepted) // draining would let a missing topic stop all others
+			return
+		}
+		if choice := j.Choice(); errorText(choice) != logged {
+			if logged = errorText(choice); choice != nil {
+				s.report.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).
+					Msg("the events of a table wait for a choice about its existing rows")
+			}
+		}
+		if backoff.Sleep(ctx, reviewInterval) != nil {
+			return
+		}
+	}
+}

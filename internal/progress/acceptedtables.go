@@ -1,0 +1,104 @@
+package progress
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// A slot lacks the rows that a table had before it was published, and a relay has passed those that it had before it was
+// listed. So a stream sends a table's events only once that table is accepted: its existing rows were sent or will be, the
+// slot holds them all, or the operator has chosen to skip them.
+//
+// A table with its own progress needs no other record. The key tables, in one of the relay's rows, lists the OIDs of the others.
+
+// AcceptedTables is the part of a SlotRecord that says which tables are accepted.
+type AcceptedTables struct {
+	// Known is false if no stream has listed its tables for this slot. The slot is then accepted with all of its tables.
+	Known bool
+	// Listed is the content of the key tables, or nil if no row has that key.
+	Listed []uint32
+
+	started      []uint32 // their progress rows have been used
+	fresh        []uint32 // theirs have not
+	checkpointed bool
+}
+
+// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started and fresh.
+const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[],
+	array_agg(outbox::oid) FILTER (WHERE name = $1 AND NOT fresh), array_agg(outbox::oid) FILTER (WHERE name = $1 AND fresh)`
+
+// complete derives the rest from the record. The list belongs to the slot whose limit is stored. A limit that no
+// stream has stored is that of a switch from polling, which has sent only the tables that have progress rows.
+func (a *AcceptedTables) complete(r *SlotRecord) {
+	a.Known = r.Limit != 0 && (a.Listed != nil || r.history.SystemID == "")
+	a.checkpointed = r.Checkpointed
+	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh} {
+		slices.Sort(tables)
+	}
+}
+
+// Has reports whether a table is accepted. polls says that slot recovery is on, or that the relay is switching to polling.
+func (a *AcceptedTables) Has(table uint32, polls bool) bool {
+	return (a.Known && contains(a.Listed, table)) || a.ByProgress(table, polls)
+}
+
+// ByProgress reports whether a table is accepted even if it is not listed. Polling sends a table that has just
+// been set up from its first row, but a relay's first checkpoint takes the existing rows on trust.
+func (a *AcceptedTables) ByProgress(table uint32, polls bool) bool {
+	return contains(a.started, table) || (polls && a.checkpointed && contains(a.fresh, table))
+}
+
+// IsFresh reports whether a table has a progress row that no relay has used.
+func (a *AcceptedTables) IsFresh(table uint32) bool { return contains(a.fresh, table) }
+
+func contains(sorted []uint32, table uint32) bool {
+	_, found := slices.BinarySearch(sorted, table)
+	return found
+}
+
+// ListTables replaces AcceptedTables.Listed.
+func (s Store) ListTables(ctx context.Context, conn *pgx.Conn, tables []uint32) error {
+	return s.exec(ctx, conn, localCommitSQL+`UPDATE `+s.Table.SQL()+` SET `+s.listTablesSQL(tables)+
+		` WHERE `+s.slotRowsSQL()+` AND (state -> 'tables' IS NOT NULL OR `+s.holdsListSQL()+`)`)
+}
+
+// listTablesSQL is the assignment that puts the list into one row, and removes it from the others.
+func (s Store) listTablesSQL(tables []uint32) string {
+	oids := make([]string, len(tables))
+	for i, oid := range tables {
+		oids[i] = strconv.FormatUint(uint64(oid), 10)
+	}
+	return `state = CASE WHEN ` + s.holdsListSQL() + ` THEN coalesce(state, '{}') || '{"tables": [` + strings.Join(oids, ",") + `]}'
+		ELSE state - 'tables' END`
+}
+
+func (s Store) holdsListSQL() string {
+	return `(name, outbox) = (SELECT name, outbox FROM ` + s.Table.SQL() + ` WHERE ` + s.slotRowsSQL() + ` ORDER BY name DESC, outbox LIMIT 1)`
+}
+
+// forgetTables is for a recovery that replaces the slot. Polling does not send the listed tables, so the new slot lacks their rows.
+func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, s.fill(`UPDATE $progress SET state = state || '{"tables": []}' WHERE name IN ($1, $2) AND state -> 'tables' <> '[]'`),
+		s.Relay, SlotRowName(s.Relay))
+	if err != nil {
+		return fmt.Errorf("update %s: %w", s.Table, err)
+	}
+	return nil
+}
+
+// JoinsSQL returns a condition for scripts: a table without a progress row is new to a relay that has stored progress.
+func (s Store) JoinsSQL(table string) string {
+	return s.script(`EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh)
+        AND NOT EXISTS (SELECT FROM $progress WHERE split_part(name, ':', 1) = $name AND state -> 'tables' @> to_jsonb($table::oid::int8))`,
+		"$table", table)
+}
+
+// StreamsSQL returns a condition for scripts: the relay streams, so that AddRowSQL starts a table before its first position.
+func (s Store) StreamsSQL() string {
+	return s.script(`EXISTS (SELECT FROM $progress WHERE name = $name AND mode = 'replication')`)
+}

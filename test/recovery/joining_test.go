@@ -1,0 +1,157 @@
+package recovery_test
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
+)
+
+const waitsForChoice = "the events of a table wait for a choice about its existing rows"
+
+var (
+	onlyFirstTable = []string{"-table.include.list=public.outbox"}
+	joiningChoice  = []string{"existing rows of late.outbox", "-snapshot.mode initial", "-snapshot.mode no_data"}
+)
+
+// beforeJoining returns a stopped relay that has streamed public.outbox. Its configuration file also lists late.outbox.
+func beforeJoining(t *testing.T, table, publication string) *rig {
+	t.Helper()
+	config := deployment.Config{Table: table, Schemas: []string{"public", "late"}, FakeKafka: true}
+	r := &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
+	r.SetUp(onlyFirstTable...)
+	r.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ` + publication + ` WITH (publish = 'insert');
+		GRANT USAGE ON SCHEMA late TO outbox_relay; GRANT SELECT ON late.outbox TO outbox_relay`)
+	r.relay = r.Relay(onlyFirstTable...).Listening(t)
+	r.relay.AwaitSlot(t)
+	return r
+}
+
+// lateEventSQL writes a version of one key to late.outbox.
+func (r *rig) lateEventSQL(version int) string {
+	return fmt.Sprintf(`INSERT INTO late.outbox (id, aggregatetype, aggregateid, type, payload)
+		VALUES (gen_random_uuid(), '%s', 'late', 'Changed', '{"version": %d}')`, r.AggregateType("late"), version)
+}
+
+// awaitFirstTable waits until a new event of public.outbox has arrived.
+func (r *rig) awaitFirstTable() {
+	r.t.Helper()
+	id := deployment.Query[string](r.Deployment, r.InsertSQL()+` RETURNING id::text`)
+	r.must(r.Consumer.WaitFor(r.Context(), []judge.Committed{{ID: id}}))
+}
+
+func (r *rig) requireNoLateEvent() {
+	r.t.Helper()
+	r.must(r.Consumer.ReadAll(r.Context()))
+	if slices.ContainsFunc(r.Consumer.Records(), func(record judge.Record) bool { return record.Topic == r.Topic("late") }) {
+		r.t.Fatal("an event has overtaken the existing rows of its table")
+	}
+}
+
+func TestJoiningTableWithRowsWaitsForAChoiceWhileTheOthersFlow(t *testing.T) {
+	t.Parallel()
+	for _, publication := range []string{"ALL TABLES", "TABLE public.outbox"} {
+		for _, mode := range []string{"initial", "no_data"} {
+			t.Run(publication+", "+mode, func(t *testing.T) {
+				t.Parallel()
+				r := beforeJoining(t, plainTable, publication)
+				r.Exec(r.lateEventSQL(1))
+				deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
+				r.relay.Stop(t)
+				if publication != "ALL TABLES" {
+					r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+				}
+				r.Relay("-setup", "-setup.url", r.AdminURL()).MustEnd(t, 2, joiningChoice...)
+				r.Relay("-check").MustEnd(t, 2, joiningChoice...)
+
+				r.relay = r.Relay().Streaming(t)
+				r.relay.Await(t, 0, waitsForChoice)
+				r.relay.AwaitRed(t, deployment.Timeout, joiningChoice...)
+				r.Exec(r.lateEventSQL(2))
+				r.Exec(r.lateEventSQL(3) + `; DELETE FROM late.outbox WHERE payload ->> 'version' = '3'`)
+				r.awaitFirstTable()
+				r.requireNoLateEvent()
+				r.relay.Send(t, syscall.SIGTERM) // that confirms all that may be confirmed
+				r.relay.AwaitEnd(t, deployment.Timeout)
+
+				if mode == "no_data" {
+					r.Exec(`DELETE FROM audit.ledger WHERE key = 'late' AND body ->> 'version' = '1'`) // the judge then rejects that record
+				}
+				r.relay = r.Relay("-snapshot.mode", mode).Streaming(t)
+				r.RequireDelivered()
+
+				r.relay.Stop(t) // a restart needs no choice
+				r.Relay("-check").MustEnd(t, 0)
+			})
+		}
+	}
+}
+
+func TestJoiningTableNeedsNoChoiceIfTheSlotHoldsItsRows(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.relay = r.Relay().Streaming(t)
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.Exec(r.lateEventSQL(1))
+	r.must(r.Judge().ExactlyOnce())
+
+	r.relay.Stop(t) // the slot no longer holds that row
+	r.Relay("-check").MustEnd(t, 0)
+}
+
+// The table looks empty when it is published, and the slot will lack the open transaction's row.
+func TestJoiningTableIsJudgedAfterItsOpenWriters(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	writer := r.Connect()
+	_, err := writer.Exec(r.Context(), `BEGIN; `+r.lateEventSQL(1))
+	r.must(err)
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.Exec(r.lateEventSQL(2))
+	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert')`) // otherwise pgoutput remembers from that row that the table is published
+	r.relay = r.Relay("-snapshot.mode=initial", "-snapshot.order.by=payload").Streaming(t)
+	r.awaitFirstTable()
+	r.requireNoLateEvent()
+
+	_, err = writer.Exec(r.Context(), `COMMIT`)
+	r.must(err)
+	r.AwaitDelivery()
+	r.RequireDelivered()
+}
+
+func TestSetupSendsTheRowsOfATableThatWasPublishedByHand(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, numberedTable, "TABLE public.outbox")
+	r.awaitCheckpoint()
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.Exec(r.lateEventSQL(2))
+	r.relay = r.Relay().Streaming(t)
+	r.relay.AwaitRed(t, deployment.Timeout, "To send them by slot recovery, run -setup")
+	r.awaitFirstTable()
+	r.requireNoLateEvent()
+
+	r.SetUp()
+	r.AwaitDelivery()
+	r.relay.AwaitReady(t)
+	r.RequireDelivered()
+}
+
+// The first checkpoint takes the existing rows on trust, so it must not begin while a table waits for the choice.
+func TestTurningOnSlotRecoveryDoesNotAnswerTheQuestion(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.Relay("-setup", "-setup.url", r.AdminURL(), "-slot.recover").MustEnd(t, 2, joiningChoice...)
+	r.Relay().MustEnd(t, 2, joiningChoice...)
+
+	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
+	r.RequireDelivered()
+}
