@@ -28,6 +28,7 @@ type plan struct {
 	patient bool // one fault lasts so long that readiness must follow
 	idle    bool // the faults follow a long time without writes
 
+	beginning     beginning   // unused in a round that begins with a snapshot
 	deployment    *deployment // nil in a round without actions
 	transactional bool        // the relays run with -transactional.id
 }
@@ -56,6 +57,7 @@ const (
 func draw(seed uint64, kinds []*kind, mode string) plan {
 	r := rand.New(rand.NewPCG(seed, 0x5ca1ab1e))
 	p := plan{seed: seed, types: 1 + r.IntN(mostTypes), late: r.IntN(5) == 0, others: []int{0, 0, 500, 20_000}[r.IntN(4)]}
+	p.beginning = drawBeginning(seed)
 	p.drawLoad(r)
 	p.drawOptions(r)
 	kinds = p.drawSource(r, kinds, mode)
@@ -252,6 +254,8 @@ func (p *plan) String() string {
 	}
 	if p.before > 0 {
 		extra += fmt.Sprintf(", a snapshot of %d rows", p.before)
+	} else {
+		extra += fmt.Sprintf(", beginning (%s)", p.beginning)
 	}
 	if p.others > 0 {
 		extra += fmt.Sprintf(", %d rows at once of another table", p.others)

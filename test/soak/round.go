@@ -109,11 +109,7 @@ func (r *round) prepare(ctx context.Context) error {
 		}
 		return r.relay.start() // the faults shall meet the snapshot
 	}
-	if err := r.relay.start(); err != nil {
-		return err
-	}
-	_, err := r.relay.current().WaitLog(ctx, 0, procs.Field("message", "streaming"))
-	if err != nil || r.plan.deployment == nil {
+	if err := r.begin(ctx); err != nil || r.plan.deployment == nil {
 		return err
 	}
 	return r.startDeployment(ctx)
