@@ -45,7 +45,7 @@ func startDatabase(t *testing.T, plan beginnings.Plan) *database {
 	d.conn = d.connect()
 	t.Cleanup(func() { closeConn(d.conn) })
 
-	d.exec(`CREATE ROLE outbox_relay LOGIN REPLICATION; CREATE ROLE outbox_pruner LOGIN`)
+	d.exec(`CREATE ROLE outbox_relay LOGIN REPLICATION`)
 	for _, table := range plan.Tables() {
 		d.exec(`CREATE SCHEMA IF NOT EXISTS ` + string(table))
 		if plan.Layout != beginnings.Created {

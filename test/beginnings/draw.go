@@ -283,7 +283,9 @@ func (d *drawing) join() {
 	created := d.between(d.running(), end)
 	setUp := d.between(created, end)
 	d.add(created, Step{Action: CreateJoiningTable})
-	if d.chance(75) {
+	// A slot recovery sends the rows that the table has at its setup, and the manual warns that a recovery misses deleted rows.
+	mayHaveRows := d.plan.Source != Recovering || !d.plan.Deletes
+	if d.chance(75) && mayHaveRows {
 		join.Large = d.chance(20) && join.Layout == Plain && d.plan.Source == Recovering
 		step := d.paced(Write)
 		step.Writes = d.someWrites(Joining)
@@ -294,7 +296,9 @@ func (d *drawing) join() {
 		d.add(published, Step{Action: PublishJoiningTable})
 		step := d.paced(Write)
 		step.Writes = d.someWrites(Joining)
-		d.add(d.between(published, setUp), step)
+		if mayHaveRows {
+			d.add(d.between(published, setUp), step)
+		}
 	}
 	if d.chance(30) {
 		d.add(setUp, d.interruption(false))

@@ -42,6 +42,11 @@ func (r *round) deliverAndJudge(consumer *judge.Consumer) {
 		r.t.Fatal(err)
 	}
 	r.supervise()
+	if r.programs.pruner != nil {
+		for _, table := range r.database.tables {
+			r.ledger.notePruned(table, query[[]string](r.database, `SELECT array(SELECT id::text FROM `+outbox(table)+`)`))
+		}
+	}
 	for _, violation := range r.ledger.judge(consumer.Records(), r.plan.ExactlyOnce) {
 		r.t.Error(violation)
 	}

@@ -12,9 +12,10 @@ import (
 
 // ledger is the oracle. It knows what the application wrote and what the operator chose, and nothing of the relay's state.
 type ledger struct {
-	events  []*event // in the order of their numbers
-	sawSlot bool
-	skipped map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
+	events    []*event // in the order of their numbers
+	sawSlot   bool
+	sawStream bool
+	skipped   map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
 }
 
 // event is an entry of the ledger.
@@ -29,7 +30,9 @@ type event struct {
 	inSlot    bool // its table was published when it was written, and a slot existed before it committed
 	tracked   bool // it was written after its table's setup for polling or slot recovery, which promise every later row
 
-	copies int // how many snapshots may have read its row
+	copies int  // how many snapshots may have read its row
+	polled bool // a first start may have polled it before the change to the stream
+	pruned bool
 }
 
 // id grows with the number, so that it can order a snapshot.
@@ -57,6 +60,26 @@ func (l *ledger) noteSnapshot(name string) {
 	}
 }
 
+// noteFirstStream records that a first start with slot recovery has changed from polling to the stream.
+func (l *ledger) noteFirstStream() {
+	if l.sawStream {
+		return
+	}
+	l.sawStream = true
+	for _, e := range l.events {
+		e.polled = e.committed && !e.deleted
+	}
+}
+
+// notePruned records which of a table's kept rows are gone.
+func (l *ledger) notePruned(table beginnings.Table, remainingIDs []string) {
+	for _, e := range l.events {
+		if e.table == table && e.committed && !e.deleted {
+			e.pruned = !slices.Contains(remainingIDs, e.id())
+		}
+	}
+}
+
 // hasRows reports whether any table has ever had a row that a relay could see.
 func (l *ledger) hasRows() bool {
 	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted })
@@ -75,10 +98,6 @@ func (l *ledger) mustArrive(e *event) bool {
 	}
 	return e.tracked || !l.skipped[e.table]
 }
-
-// mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery: a snapshot is repeated, or reads
-// a row that the slot or polling also delivers.
-func (e *event) mayRepeat() bool { return e.copies > 1 || (e.copies == 1 && e.inSlot) }
 
 // missing returns the numbers of the events that must arrive and have not.
 func (l *ledger) missing(records []judge.Record) (numbers []int) {
@@ -126,7 +145,6 @@ func (l *ledger) judge(records []judge.Record, exactlyOnce bool) (violations []s
 // judgeKey returns the first violation by the arrivals of one key, or "". If a key has both kept and deleted rows, a kept
 // one can overtake a deleted one at the beginning, and is then repeated. Such a key must still end on its newest event.
 func judgeKey(arrivals []*event, exactlyOnce bool) string {
-	mixed := slices.ContainsFunc(arrivals, func(e *event) bool { return e.deleted })
 	seen := map[*event]bool{}
 	newest, newestDeleted := 0, 0
 	for _, e := range arrivals {
@@ -138,7 +156,7 @@ func judgeKey(arrivals []*event, exactlyOnce bool) string {
 		switch {
 		case !seen[e] && e.number < predecessor:
 			return fmt.Sprintf("out of order: event %d first arrives after event %d", e.number, predecessor)
-		case seen[e] && exactlyOnce && !e.mayRepeat() && (e.deleted || !mixed):
+		case seen[e] && exactlyOnce && !mayRepeat(e, arrivals):
 			return fmt.Sprintf("duplicated: event %d arrives twice despite exactly-once delivery", e.number)
 		}
 		seen[e], newest = true, max(newest, e.number)
@@ -147,6 +165,17 @@ func judgeKey(arrivals []*event, exactlyOnce bool) string {
 		return fmt.Sprintf("stale: the last record is event %d, but the newest is %d", last.number, newest)
 	}
 	return ""
+}
+
+// mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery. A snapshot can be repeated, or
+// read a row that the slot also holds. And after an event without a row, the stream repeats its key's polled events.
+func mayRepeat(e *event, ofItsKey []*event) bool {
+	if e.copies > 1 || (e.copies == 1 && e.inSlot) {
+		return true
+	}
+	return e.polled && slices.ContainsFunc(ofItsKey, func(other *event) bool {
+		return other.number <= e.number && (other.deleted || other.pruned)
+	})
 }
 
 func numbersOf(events []*event) (numbers []int) {

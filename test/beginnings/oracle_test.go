@@ -16,6 +16,8 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		existing    = event{committed: true}
 		tracked     = event{committed: true, tracked: true}
 		kept        = event{committed: true, inSlot: true}
+		polled      = event{committed: true, inSlot: true, polled: true}
+		pruned      = event{committed: true, inSlot: true, polled: true, pruned: true}
 		deleted     = event{committed: true, inSlot: true, deleted: true}
 		deletedSoon = event{committed: true, deleted: true}
 		rolledBack  = event{inSlot: true}
@@ -42,7 +44,9 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		"a duplicate despite exactly-once":        {events: []event{kept}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
 		"a snapshot repeats a row of the slot":    {events: []event{copied}, arrivals: []int{1, 1}, exactlyOnce: true},
 		"a snapshot's own row is repeated":        {events: []event{onlyCopied}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
-		"a kept row overtakes, and is repeated":   {events: []event{deleted, kept}, arrivals: []int{2, 1, 2}, exactlyOnce: true},
+		"a kept row overtakes, and is repeated":   {events: []event{deleted, polled}, arrivals: []int{2, 1, 2}, exactlyOnce: true},
+		"a polled row is repeated without need":   {events: []event{polled, deleted}, arrivals: []int{1, 1, 2}, exactlyOnce: true, want: "duplicated"},
+		"a polled row is pruned, and repeated":    {events: []event{pruned, polled}, arrivals: []int{1, 2, 1, 2}, exactlyOnce: true},
 		"a kept row overtakes, and is not":        {events: []event{deleted, kept}, arrivals: []int{2, 1}, want: "stale"},
 		"a deleted row overtakes an existing one": {events: []event{existing, deleted}, arrivals: []int{2, 1, 2}, want: "out of order"},
 	} {

@@ -112,7 +112,7 @@ func (r *round) relayOptions() []string {
 
 func (r *round) prunerOptions() []string {
 	return []string{
-		"-database.url=" + r.database.url("outbox_pruner"),
+		"-database.url=" + r.database.url("outbox_relay"),
 		"-table.include.list=" + r.includeList(),
 		"-web.listen-address=127.0.0.1:0",
 		"-retention=0s",
@@ -252,6 +252,9 @@ func (r *round) readLog(p *program) {
 			r.answerRunningRelay(p, question)
 		case message == "streaming" && (hasLSN || r.plan.Source == beginnings.Polling):
 			p.started = true
+			if r.plan.Source == beginnings.Recovering {
+				r.ledger.noteFirstStream()
+			}
 			r.operator.relayHasStarted(p)
 		}
 	}
