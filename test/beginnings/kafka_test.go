@@ -43,7 +43,7 @@ func startKafka(t *testing.T, plan beginnings.Plan) *kafka {
 	automatic := plan.Topics == beginnings.ByBrokers
 	options := []kfake.Opt{
 		kfake.DefaultNumPartitions(partitions),
-		kfake.BrokerConfigs(map[string]string{"auto.create.topics.enable": strconv.FormatBool(automatic)}),
+		kfake.BrokerConfigs(map[string]string{"auto.create.topics.enable": strconv.FormatBool(automatic), "default.replication.factor": "1"}),
 	}
 	if automatic {
 		options = append(options, kfake.AllowAutoTopicCreation())

@@ -80,9 +80,9 @@ func (l *ledger) notePruned(table beginnings.Table, remainingIDs []string) {
 	}
 }
 
-// hasRows reports whether any table has ever had a row that a relay could see.
-func (l *ledger) hasRows() bool {
-	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted })
+// needsChoice reports whether there is a row that neither the slot nor polling is sure to deliver.
+func (l *ledger) needsChoice() bool {
+	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted && !e.inSlot && !e.tracked })
 }
 
 // mustArrive is the rule about loss: an event may be missing only if no slot could hold it, and either it has no row or the

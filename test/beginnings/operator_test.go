@@ -82,8 +82,10 @@ func (r *round) answer(p *program, question string) (changed bool) {
 	switch {
 	case o.finished:
 		r.t.Fatalf("%s asks about existing rows after a relay has delivered: %s", p, question)
-	case !r.ledger.hasRows():
+	case len(r.ledger.events) == 0:
 		r.t.Fatalf("%s asks about existing rows, but no outbox has ever had one: %s", p, question)
+	case !p.premature && !r.ledger.needsChoice(): // before the setup, it may lack the privileges to find that out
+		r.t.Fatalf("%s asks about existing rows, but the slot or polling delivers them all: %s", p, question)
 	case p.choice != o.choice: // an earlier question has been answered since its start
 		return true
 	}

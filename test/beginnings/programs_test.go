@@ -73,7 +73,7 @@ func (r *round) launch(role role, args ...string) *program {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	p := &program{Proc: proc, role: role, number: len(r.programs.all) + 1, choice: r.operator.choice, args: args}
+	p := &program{Proc: proc, role: role, number: len(r.programs.all) + 1, choice: r.operator.choice, args: args, premature: !r.isSetUp()}
 	r.programs.all = append(r.programs.all, p)
 	r.note("started %s", p)
 	return p
@@ -170,7 +170,6 @@ func (r *round) supervise() {
 		r.programs.relays[i] = nil
 		if !r.programs.stopped {
 			r.programs.relays[i] = r.launch(relayRole)
-			r.programs.relays[i].premature = !r.isSetUp()
 		}
 	}
 	r.noteSkippedTables()

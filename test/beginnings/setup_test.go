@@ -68,7 +68,7 @@ func (r *round) answerAboutLargeTable(p *program, advice string) {
 		r.answer(p, advice)
 		return
 	}
-	script := r.printDDL("adopt", beginnings.Joining)
+	script := r.printDDL([]beginnings.Table{beginnings.Joining}, "-print-ddl=adopt", "-mode=polling")
 	r.commitAll()
 	psql := exec.CommandContext(wait.Context(r.t, *patience), "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", r.database.server.DSN(databaseName))
 	psql.Stdin = strings.NewReader(script)
@@ -78,8 +78,8 @@ func (r *round) answerAboutLargeTable(p *program, advice string) {
 }
 
 // printDDL names the tables, because some forms accept no pattern.
-func (r *round) printDDL(form string, tables ...beginnings.Table) string {
-	p, code := r.runCommand("-print-ddl="+form, "-table.include.list="+outboxes(tables))
+func (r *round) printDDL(tables []beginnings.Table, args ...string) string {
+	p, code := r.runCommand(append(args, "-table.include.list="+outboxes(tables))...)
 	if code != exitSuccess {
 		r.t.Fatalf("%s has exited with code %d:\n%s", p, code, p.Stderr())
 	}
@@ -99,7 +99,7 @@ func (r *round) check() {
 
 // migrate runs the printed migration in one transaction, as a migration tool does.
 func (r *round) migrate() {
-	migration := r.printDDL("migration", r.plan.Tables()...)
+	migration := r.printDDL(r.plan.Tables(), "-print-ddl=migration")
 	conn := r.database.connect()
 	defer closeConn(conn)
 	if len(r.application.open) > 0 { // they can end only if the migration gives up
