@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -103,18 +104,17 @@ func TestJoiningTableNeedsNoChoiceIfTheSlotHoldsItsRows(t *testing.T) {
 	r.Relay("-check").MustEnd(t, 0)
 }
 
-// The table looks empty when it is published, and the slot will lack the open transaction's row.
+// Whether the slot will have the open transaction's row depends on the state of pgoutput's caches.
 func TestJoiningTableIsJudgedAfterItsOpenWriters(t *testing.T) {
 	t.Parallel()
 	r := beforeJoining(t, plainTable, "TABLE public.outbox")
 	r.relay.Stop(t)
 	writer := r.Connect()
-	_, err := writer.Exec(r.Context(), `BEGIN; `+r.lateEventSQL(1))
+	_, err := writer.Exec(r.Context(), `BEGIN; `+strings.Replace(r.lateEventSQL(1), `'late'`, `'other'`, 1))
 	r.must(err)
 	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
-	r.Exec(r.lateEventSQL(2))
-	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish = 'insert')`) // otherwise pgoutput remembers from that row that the table is published
-	r.relay = r.Relay("-snapshot.mode=initial", "-snapshot.order.by=payload").Streaming(t)
+	r.Exec(r.lateEventSQL(1))
+	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
 	r.awaitFirstTable()
 	r.requireNoLateEvent()
 
