@@ -28,9 +28,10 @@ type AcceptedTables struct {
 	checkpointed bool
 }
 
-// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started and fresh.
-const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[],
-	array_agg(outbox::oid) FILTER (WHERE name = $1 AND NOT fresh), array_agg(outbox::oid) FILTER (WHERE name = $1 AND fresh)`
+// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started and fresh. A fresh row counts in either
+// mode, because a switch can overtake the setup, which Tidy then makes up for.
+const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[], array_agg(outbox::oid) FILTER (WHERE name = $1 AND NOT fresh),
+	ARRAY(SELECT outbox::oid FROM $progress WHERE name = $1 AND fresh)`
 
 // complete derives the rest from the record. The list belongs to the slot whose limit is stored. A limit that no
 // stream has stored is that of a switch from polling, which has sent only the tables that have progress rows.
