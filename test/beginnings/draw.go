@@ -73,13 +73,19 @@ func (d *drawing) paced(action Action) Step {
 // running is the moment from which a relay can work.
 func (d *drawing) running() moment { return max(d.setUpAt, d.relayAt) }
 
+// unsupportedModes are those that the relay rejects as a configuration error.
+var unsupportedModes = map[Source][]SnapshotMode{
+	Recovering: {WhenNeeded},
+	Polling:    {InitialOnly, Always},
+}
+
 func (d *drawing) options() {
 	p := &d.plan
 	p.Source = oneOf(d, Recovering, Recovering, Recovering, Streaming, Streaming, Polling)
 	p.Layout = oneOf(d, Created, Created, Plain, Plain, Positioned, Partitioned)
 	p.TwoTables = d.chance(20)
 	p.Snapshot = oneOf(d, Unset, Unset, Unset, Unset, Unset, Unset, Initial, Initial, NoData, InitialOnly, Always, WhenNeeded)
-	if p.Snapshot == WhenNeeded && p.Source == Recovering { // these options exclude each other
+	if slices.Contains(unsupportedModes[p.Source], p.Snapshot) {
 		p.Snapshot = Initial
 	}
 	p.Answer = oneOf(d, Send, Send, Send, Skip)
@@ -305,6 +311,10 @@ func (d *drawing) join() {
 	}
 	d.add(setUp, d.paced(SetUpJoiningTable))
 	d.add(d.between(setUp, end), Step{Action: Write, Writes: d.someWrites(Joining)})
+	if d.chance(25) && mayHaveRows {
+		d.add(d.between(created, setUp), Step{Action: Begin, Writes: Writes{Table: Joining, Pattern: Keep, Count: 1}})
+		d.add(d.between(setUp, end), d.paced(Commit))
+	}
 }
 
 func (d *drawing) neighbors() {

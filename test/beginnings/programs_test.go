@@ -88,6 +88,7 @@ func (r *round) relayOptions() []string {
 		"-web.listen-address=127.0.0.1:0",
 		"-lease.duration=3s",
 		"-shutdown.timeout=1s",
+		"-poll.interval.ms=100",
 		"-retry.backoff.max.ms=300",
 	}
 	switch {

@@ -110,7 +110,7 @@ func (r *round) attend() {
 }
 
 const (
-	attendInterval = 25 * time.Millisecond
+	attendInterval = 50 * time.Millisecond
 
 	// These times only shape a round, and no verdict depends on them.
 	obstructedTime = 500 * time.Millisecond // for relays that cannot complete their start
