@@ -1,7 +1,6 @@
 package runbook_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -70,9 +69,6 @@ func testFromMessagesToRows(t *testing.T, s *section) {
 	committed := o.Committed()
 	if len(committed) != 9 {
 		t.Errorf("%d events were committed, want 9", len(committed))
-	}
-	for i, event := range committed {
-		committed[i].Hash = judge.Hash(fmt.Appendf(nil, `{"version":%d}`, event.Seq))
 	}
 	o.must(judge.Judge(committed, o.Consumer.Records()).AtLeastOnce())
 }

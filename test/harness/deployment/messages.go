@@ -10,10 +10,7 @@ import (
 // It has the options that the manual asks for, and still needs SetUp.
 func ForMessages(t *testing.T, config Config) *Deployment {
 	t.Helper()
-	config.IgnoreValues = true // the JSON converter drops the spaces of the ledger's text
-	config.Options = slices.Concat(config.Options, []string{
-		"message.prefix.include.list=outbox", "value.converter=json", "value.converter.schemas.enable=false", "expand.json.failure=embed",
-	})
+	config.Options = slices.Concat(config.Options, []string{"message.prefix.include.list=outbox"})
 	d := New(t, config)
 	d.Exec(`DROP PUBLICATION outbox_relay; DROP TABLE outbox`)
 	d.MustShell(`sed -i '/^table.include.list=/d' ` + relayConfig)
