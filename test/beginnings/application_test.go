@@ -70,10 +70,11 @@ func (r *round) commit(table beginnings.Table, transactions []transaction) {
 	var script strings.Builder
 	for _, tx := range transactions {
 		e := r.newEvent(table, tx)
-		e.inSlot, e.committed = published && slot, !tx.rollsBack
-		ending := "COMMIT;"
-		if tx.rollsBack {
-			ending = "ROLLBACK;"
+		e.inSlot = published && slot
+		ending := "ROLLBACK;"
+		if !tx.rollsBack {
+			ending = "COMMIT;"
+			r.ledger.commit(e)
 		}
 		script.WriteString(beginSQL(e, tx) + ending)
 	}
@@ -97,6 +98,10 @@ func (r *round) newEvent(table beginnings.Table, tx transaction) *event {
 	}
 	if tx.key == deletedKey {
 		e.aggregateType = deletedType
+	}
+	if table == beginnings.Joining && r.operator.joinPending {
+		e.unlisted = r.plan.Join.Listed && r.plan.AllTables
+		e.unnumbered = r.plan.Source == beginnings.Recovering && r.plan.Join.Layout != beginnings.Positioned
 	}
 	r.ledger.add(e)
 	return e
@@ -137,7 +142,8 @@ func (r *round) endOldest(action beginnings.Action) {
 		slot := r.slotHasExisted()
 		r.database.execOn(oldest.conn, `COMMIT`)
 		if e := oldest.event; e != nil {
-			e.committed, e.inSlot = true, e.inSlot && slot
+			e.inSlot = e.inSlot && slot
+			r.ledger.commit(e)
 			r.note("committed event %d; slot: %t", e.number, slot)
 		}
 	} else {
@@ -157,6 +163,14 @@ func (r *round) commitAll() {
 // delaysSlot reports whether an open transaction has written, so that PostgreSQL cannot complete a new slot.
 func (a *application) delaysSlot() bool {
 	return slices.ContainsFunc(a.open, func(open openTransaction) bool { return open.event != nil })
+}
+
+// avoidUndecodableSlot precedes the application's DDL. PostgreSQL overlooks DDL that commits while a new slot waits for
+// one transaction and a later one is open too, and then cannot decode that slot: "could not map filenode to relation OID".
+func (r *round) avoidUndecodableSlot() {
+	if len(r.application.open) > 1 {
+		r.commitAll()
+	}
 }
 
 // close abandons the open transactions.
@@ -185,6 +199,7 @@ func (r *round) trickle() {
 
 // createJoiningTable gives a large table 9 MB of rows, each just too short to be compressed.
 func (r *round) createJoiningTable() {
+	r.avoidUndecodableSlot()
 	r.database.createTable(beginnings.Joining, r.plan.Join.Layout)
 	r.operator.joinPending = true
 	if r.plan.Join.Large {

@@ -1,6 +1,8 @@
 package beginnings_test
 
 import (
+	"slices"
+
 	"github.com/outbox-relay/outbox-relay/test/beginnings"
 	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -42,6 +44,9 @@ func (r *round) deliverAndJudge(consumer *judge.Consumer) {
 		r.t.Fatal(err)
 	}
 	r.supervise()
+	if slices.ContainsFunc(r.programs.relays, func(p *program) bool { return p.withheld }) { // it went on after -setup
+		r.ledger.noteWithheld()
+	}
 	if r.programs.pruner != nil {
 		for _, table := range r.database.tables {
 			r.ledger.notePruned(table, query[[]string](r.database, `SELECT array(SELECT id::text FROM `+outbox(table)+`)`))

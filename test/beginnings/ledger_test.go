@@ -12,10 +12,11 @@ import (
 
 // ledger is the oracle. It knows what the application wrote and what the operator chose, and nothing of the relay's state.
 type ledger struct {
-	events    []*event // in the order of their numbers
-	sawSlot   bool
-	sawStream bool
-	skipped   map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
+	events        []*event // in the order of their numbers
+	sawSlot       bool
+	sawStream     bool
+	slotHoldsJoin bool
+	skipped       map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
 }
 
 // event is an entry of the ledger.
@@ -33,6 +34,12 @@ type event struct {
 	copies int  // how many snapshots may have read its row
 	polled bool // a first start may have polled it before the change to the stream
 	pruned bool
+
+	// These concern a joining table.
+	unlisted   bool // a publication of all tables had its table before the relays listed it, so they may pass over the event
+	unnumbered bool // the slot holds it without the position that the setup has given its row since
+	behindJoin bool // it committed after an event of the joining table that is in the slot
+	replayed   bool // a relay has withheld such an earlier event, and therefore not confirmed this one
 }
 
 // id grows with the number, so that it can order a snapshot.
@@ -80,9 +87,25 @@ func (l *ledger) notePruned(table beginnings.Table, remainingIDs []string) {
 	}
 }
 
+// commit records that an event's transaction has committed.
+func (l *ledger) commit(e *event) {
+	e.committed, e.behindJoin = true, l.slotHoldsJoin
+	l.slotHoldsJoin = l.slotHoldsJoin || (e.inSlot && e.table == beginnings.Joining)
+}
+
+// noteWithheld records the end of a relay that has withheld the joining table's events.
+func (l *ledger) noteWithheld() {
+	for _, e := range l.events {
+		e.replayed = e.behindJoin
+	}
+}
+
+// streamed reports whether a stream is sure to deliver the event.
+func (e *event) streamed() bool { return e.inSlot && !e.unlisted }
+
 // needsChoice reports whether there is a row that neither the slot nor polling is sure to deliver.
 func (l *ledger) needsChoice() bool {
-	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted && !e.inSlot && !e.tracked })
+	return slices.ContainsFunc(l.events, func(e *event) bool { return e.committed && !e.deleted && !e.streamed() && !e.tracked })
 }
 
 // mustArrive is the rule about loss: an event may be missing only if no slot could hold it, and either it has no row or the
@@ -91,7 +114,7 @@ func (l *ledger) mustArrive(e *event) bool {
 	switch {
 	case !e.committed:
 		return false
-	case e.inSlot:
+	case e.streamed():
 		return true
 	case e.deleted:
 		return false
@@ -168,13 +191,15 @@ func judgeKey(arrivals []*event, exactlyOnce bool) string {
 }
 
 // mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery. A snapshot can be repeated, or
-// read a row that the slot also holds. And after an event without a row, the stream repeats its key's polled events.
+// read a row that the slot also holds. The events behind a withheld one are replayed. And after an event that the stream
+// cannot match with a row, it repeats that key's polled events.
 func mayRepeat(e *event, ofItsKey []*event) bool {
-	if e.copies > 1 || (e.copies == 1 && e.inSlot) {
+	if e.copies > 1 || (e.copies == 1 && e.inSlot) || e.replayed {
 		return true
 	}
-	return e.polled && slices.ContainsFunc(ofItsKey, func(other *event) bool {
-		return other.number <= e.number && (other.deleted || other.pruned)
+	return slices.ContainsFunc(ofItsKey, func(other *event) bool {
+		lacksRow := other.deleted || other.pruned
+		return other.number <= e.number && ((e.polled && lacksRow) || (other.unnumbered && other.inSlot))
 	})
 }
 

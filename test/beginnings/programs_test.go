@@ -50,6 +50,7 @@ type program struct {
 	signaled  bool // by the round
 	premature bool // it has run while a table was not set up
 	parked    bool // it has exited for that reason, and the supervisor waits for the setup
+	withheld  bool // it has held back the events of the joining table
 	started   bool // it has begun to deliver in its configured mode
 }
 
@@ -136,7 +137,10 @@ func (r *round) includeList() string {
 
 func (r *round) addRelay() { r.programs.relays = append(r.programs.relays, nil) }
 
-func (r *round) startPruner() { r.programs.pruner = r.launch(prunerRole) }
+func (r *round) startPruner() {
+	r.programs.pruner = r.launch(prunerRole)
+	r.programs.pruner.premature = !r.prunerCanWork()
+}
 
 // signal signals the running processes of some roles.
 func (r *round) signal(signal syscall.Signal, roles ...role) {
@@ -174,9 +178,24 @@ func (r *round) supervise() {
 		}
 	}
 	r.noteSkippedTables()
-	if p := r.programs.pruner; p != nil && !p.Running() {
-		r.t.Fatalf("%s has exited: %s", p, lastError(p))
+	r.supervisePruner()
+}
+
+// supervisePruner restarts a pruner that has exited because it was started before the slot or a table's setup.
+func (r *round) supervisePruner() {
+	switch p := r.programs.pruner; {
+	case p == nil:
+	case p.Running():
+		p.premature = p.premature || !r.isSetUp()
+	case !p.premature:
+		r.t.Fatalf("%s has exited with code %d: %s", p, r.exitCode(p), lastError(p))
+	case r.prunerCanWork():
+		r.startPruner()
 	}
+}
+
+func (r *round) prunerCanWork() bool {
+	return r.isSetUp() && (r.plan.Source == beginnings.Polling || r.hasStarted())
 }
 
 // superviseRelay reports whether the process keeps its place.
@@ -191,6 +210,9 @@ func (r *round) superviseRelay(p *program) (stays bool) {
 	}
 	code := r.exitCode(p)
 	r.readLog(p)
+	if p.withheld {
+		r.ledger.noteWithheld()
+	}
 	message := lastError(p)
 	switch {
 	case code == exitOperator:
@@ -247,9 +269,11 @@ func (r *round) readLog(p *program) {
 		case message == "snapshot begins":
 			table, _ := procs.LineField(line, "table")
 			r.ledger.noteSnapshot(table)
-		case message == withheldMessage && !p.signaled:
-			question, _ := procs.LineField(line, "error")
-			r.answerRunningRelay(p, question)
+		case message == withheldMessage:
+			p.withheld = true
+			if question, _ := procs.LineField(line, "error"); !p.signaled {
+				r.answerRunningRelay(p, question)
+			}
 		case message == "streaming" && (hasLSN || r.plan.Source == beginnings.Polling):
 			p.started = true
 			if r.plan.Source == beginnings.Recovering {

@@ -94,6 +94,7 @@ func (r *round) do(step beginnings.Step) {
 	case beginnings.CreateJoiningTable:
 		r.createJoiningTable()
 	case beginnings.PublishJoiningTable:
+		r.avoidUndecodableSlot()
 		r.database.publishByHand(beginnings.Joining)
 	case beginnings.SetUpJoiningTable:
 		r.setUpJoiningTable()

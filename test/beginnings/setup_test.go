@@ -27,6 +27,7 @@ func (r *round) setUpFirst() {
 
 // setUpJoiningTable follows the manual's steps for a new schema.
 func (r *round) setUpJoiningTable() {
+	r.avoidUndecodableSlot()
 	r.operator.listsJoiningTable = true
 	choice := r.operator.choice
 	r.runSetup()
