@@ -191,7 +191,7 @@ func (a *Admission) ask(tables []Table, accepted tableSet, record *progress.Slot
 	if all.tables == nil {
 		a.choice.Store(nil)
 	} else {
-		a.choice.Store(new(joiningChoice(a.cfg, all)))
+		a.choice.Store(new(joiningChoice(a.cfg, record, all)))
 	}
 }
 

@@ -40,12 +40,13 @@ func (j *judge) takesOnTrust(tables []Table) bool {
 	return j.cfg.polls() && slices.ContainsFunc(tables, func(t Table) bool { return j.record.Tables.IsFresh(t.OID) })
 }
 
-// joiningChoice is the question about tables that have joined with rows.
-func joiningChoice(cfg *Config, lacking lackingRows) error {
+// joiningChoice is the question about tables that have joined with rows. The setup is an answer if it would
+// add progress rows from which slot recovery sends them, which takes an earlier checkpoint.
+func joiningChoice(cfg *Config, record *progress.SlotRecord, lacking lackingRows) error {
 	choice := progress.ChooseSnapshotMode(lacking.names())
 	choice.Details = append(lacking.explain(cfg),
 		"The new events of such a table wait in the slot, which retains their WAL, until you choose and restart the relay")
-	if cfg.Recover {
+	if cfg.Recover && record.Checkpointed {
 		choice.Alternatives = slices.Insert(choice.Alternatives, 0, repair.Do("To send them by slot recovery, "+repair.RunSetup()))
 	}
 	return choice.Problem()
