@@ -101,7 +101,8 @@ func (r *round) newEvent(table beginnings.Table, tx transaction) *event {
 	}
 	if table == beginnings.Joining && r.operator.joinPending {
 		e.unlisted = r.plan.Join.Listed && r.plan.AllTables
-		e.unnumbered = r.plan.Source == beginnings.Recovering && r.plan.Join.Layout != beginnings.Positioned
+		e.recovered = r.plan.Source == beginnings.Recovering
+		e.unnumbered = e.recovered && r.plan.Join.Layout != beginnings.Positioned
 	}
 	r.ledger.add(e)
 	return e

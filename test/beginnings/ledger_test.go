@@ -37,6 +37,7 @@ type event struct {
 
 	// These concern a joining table.
 	unlisted   bool // a publication of all tables had its table before the relays listed it, so they may pass over the event
+	recovered  bool // a slot recovery sends it after its table's setup, even if the operator chose to skip it
 	unnumbered bool // the slot holds it without the position that the setup has given its row since
 	behindJoin bool // it committed after an event of the joining table that is in the slot
 	replayed   bool // a relay has withheld such an earlier event, and therefore not confirmed this one
@@ -158,7 +159,7 @@ func (l *ledger) judge(records []judge.Record, exactlyOnce bool) (violations []s
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		if violation := judgeKey(byKey[key], exactlyOnce); violation != "" {
+		if violation := l.judgeKey(byKey[key], exactlyOnce); violation != "" {
 			violations = append(violations, fmt.Sprintf("%s; the key %s has %s", violation, key, abridge(numbersOf(byKey[key]))))
 		}
 	}
@@ -167,7 +168,7 @@ func (l *ledger) judge(records []judge.Record, exactlyOnce bool) (violations []s
 
 // judgeKey returns the first violation by the arrivals of one key, or "". If a key has both kept and deleted rows, a kept
 // one can overtake a deleted one at the beginning, and is then repeated. Such a key must still end on its newest event.
-func judgeKey(arrivals []*event, exactlyOnce bool) string {
+func (l *ledger) judgeKey(arrivals []*event, exactlyOnce bool) string {
 	seen := map[*event]bool{}
 	newest, newestDeleted := 0, 0
 	for _, e := range arrivals {
@@ -177,9 +178,9 @@ func judgeKey(arrivals []*event, exactlyOnce bool) string {
 			newestDeleted = max(newestDeleted, e.number)
 		}
 		switch {
-		case !seen[e] && e.number < predecessor:
+		case !seen[e] && e.number < predecessor && !l.mayBeLate(e):
 			return fmt.Sprintf("out of order: event %d first arrives after event %d", e.number, predecessor)
-		case seen[e] && exactlyOnce && !mayRepeat(e, arrivals):
+		case seen[e] && exactlyOnce && !l.mayRepeat(e, arrivals):
 			return fmt.Sprintf("duplicated: event %d arrives twice despite exactly-once delivery", e.number)
 		}
 		seen[e], newest = true, max(newest, e.number)
@@ -190,16 +191,19 @@ func judgeKey(arrivals []*event, exactlyOnce bool) string {
 	return ""
 }
 
+// mayBeLate reports whether a recovery may send a row after newer ones, because no_data has let the stream pass over it.
+func (l *ledger) mayBeLate(e *event) bool { return e.recovered && !l.mustArrive(e) }
+
 // mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery. A snapshot can be repeated, or
 // read a row that the slot also holds. The events behind a withheld one are replayed. And after an event that the stream
-// cannot match with a row, it repeats that key's polled events.
-func mayRepeat(e *event, ofItsKey []*event) bool {
+// cannot match with a row, or that is late, the relay repeats that key's later events.
+func (l *ledger) mayRepeat(e *event, ofItsKey []*event) bool {
 	if e.copies > 1 || (e.copies == 1 && e.inSlot) || e.replayed {
 		return true
 	}
 	return slices.ContainsFunc(ofItsKey, func(other *event) bool {
 		lacksRow := other.deleted || other.pruned
-		return other.number <= e.number && ((e.polled && lacksRow) || (other.unnumbered && other.inSlot))
+		return other.number <= e.number && ((e.polled && lacksRow) || (other.unnumbered && other.inSlot) || l.mayBeLate(other))
 	})
 }
 

@@ -18,6 +18,7 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		kept        = event{committed: true, inSlot: true}
 		polled      = event{committed: true, inSlot: true, polled: true}
 		pruned      = event{committed: true, inSlot: true, polled: true, pruned: true}
+		joined      = event{committed: true, recovered: true}
 		deleted     = event{committed: true, inSlot: true, deleted: true}
 		deletedSoon = event{committed: true, deleted: true}
 		rolledBack  = event{inSlot: true}
@@ -39,6 +40,8 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		"a row is deleted after the slot":         {events: []event{deleted}, want: "lost"},
 		"a rolled-back event arrives":             {events: []event{rolledBack}, arrivals: []int{1}, want: "invented"},
 		"an event is overtaken":                   {events: []event{kept, kept}, arrivals: []int{2, 1, 2}, want: "out of order"},
+		"a joining table's row is overtaken":      {events: []event{joined, kept}, arrivals: []int{2, 1, 2}, want: "out of order"},
+		"the operator has let that happen":        {events: []event{joined, kept}, arrivals: []int{2, 1, 2}, skips: true, exactlyOnce: true},
 		"a replay is complete":                    {events: []event{kept, kept}, arrivals: []int{1, 2, 1, 2}},
 		"a replay is incomplete":                  {events: []event{kept, kept}, arrivals: []int{1, 2, 1}, want: "stale"},
 		"a duplicate despite exactly-once":        {events: []event{kept}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
