@@ -87,6 +87,9 @@ func moveTable(from, to *relay, drained string) {
 	kept := slices.DeleteFunc(strings.Split(from.options[tableList], ","), func(table string) bool { return table == movingTable })
 	from.options[tableList] = strings.Join(kept, ",")
 	to.options[tableList] = strings.TrimSuffix(movingTable+","+to.options[tableList], ",")
+	if drained != "" { // the steps for going back ask for it too
+		to.options["snapshot.mode"] = "no_data"
+	}
 	term.follow(adoptTable)
 	f.awaitWrites()
 }
