@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -127,4 +129,27 @@ func TestOrdersAreAcceptedWithOptionsThatCannotWork(t *testing.T) {
 	s := startService(t, newDatabase(t), "", map[string]string{"table.field.event.key": "renamed"})
 	s.await(`\(ended\)`)
 	s.order("42")
+}
+
+// The role may create nothing, so the setup fails too.
+func TestRelayThatStartsBeforeTheMigrationDelivers(t *testing.T) {
+	db := pgtest.NewDB(t)
+	role := db.Name + "_relay"
+	db.Exec(t, `CREATE ROLE `+role+` LOGIN REPLICATION; REVOKE CREATE ON SCHEMA public FROM PUBLIC`)
+	brokers, _ := kafkatest.NewFake(t, 1, []string{"outbox.event.order"})
+	options := map[string]string{"slot.name": db.Name, "database.user": role}
+	maps.Copy(options, relayOptions)
+	mux := http.NewServeMux()
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		runOutbox(t.Context(), outboxrelay.Config{DatabaseURL: db.DSN, Brokers: []string{brokers}, Options: options}, "", mux)
+	})
+	(&service{t: t, address: server.Listener.Addr().String()}).await(`\(ended\)`)
+
+	db.Exec(t, outboxtest.MigrationSQL(t, options))
+	db.Exec(t, `INSERT INTO outbox (aggregatetype, aggregateid, type, payload) VALUES ('order', '42', 'Placed', '{}')`)
+	kafkatest.Read(t, []string{brokers}, kafkatest.Count(1), "outbox.event.order")
 }

@@ -46,20 +46,19 @@ func runOutbox(ctx context.Context, config outboxrelay.Config, adminURL string, 
 	running.Wait()
 }
 
-// keepRunning calls setUp and run, and repeats both after an error that may be transient.
+// keepRunning calls setUp and run, and repeats both until an operator is needed. It also repeats
+// them after ErrConfig, because a migration may yet create the tables or grant the privileges.
 func keepRunning(ctx context.Context, name string, setUp, run func() error) {
 	for {
-		setupErr := setUp()
-		if setupErr != nil { // run all the same, because an earlier setup has usually prepared the database
-			slog.Error("the outbox's setup has failed", "part", name, "error", setupErr)
+		if err := setUp(); err != nil { // run all the same, because an earlier setup has usually prepared the database
+			slog.Error("the outbox's setup has failed", "part", name, "error", err)
 		}
 		err := run()
 		if err == nil {
 			return
 		}
 		slog.Error("a part of the outbox has stopped", "part", name, "error", err)
-		setupMayHelp := setupErr != nil && !errors.Is(setupErr, outboxrelay.ErrConfig)
-		if errors.Is(err, outboxrelay.ErrIntervention) || (errors.Is(err, outboxrelay.ErrConfig) && !setupMayHelp) {
+		if errors.Is(err, outboxrelay.ErrIntervention) {
 			return
 		}
 		select {
