@@ -63,7 +63,7 @@ func (s *Source) warnAboutUnnumbered(ctx context.Context, o *outbox, now cursor.
 				"Numbering those would send them again after newer events, so their keys would end on an old event. "+
 				"Only if all of these rows are undelivered events, number them to send them", s.cfg.Position),
 			o.numbered.SQL(`UPDATE $outbox SET $position = DEFAULT WHERE `)+condition)).
-			Msg("rows that were written after the setup have a position below 1, and are not sent")
+			Msg("rows that may have been written after the setup have a position below 1, and are not sent")
 	}
 	*u = unnumbered{searched: searched, inserted: now.Inserted, nextAt: time.Now().Add(unnumberedShare * time.Since(started)), found: found}
 	return nil

@@ -45,16 +45,17 @@ func TestFindPrunedEvent(t *testing.T) {
 	o.set("ID", id)
 	o.requireOutput(fmt.Sprintf("partition %d, offset %d, timestamp 1", want.Partition, want.Offset))
 
-	o.set("ID", "59a42efd-b015-44a9-9dde-cb36d9002425")
+	o.set("ID", id[:8]) // another id may begin with the one that is searched
 	if output, _ := o.Shell(o.variables + s.blocks[0].text); strings.Contains(output, "headers") {
 		t.Errorf("the search for an unknown id printed:\n%s", output)
 	}
 }
 
 // Of one order's events, Kafka has deleted the first, both topics have the next, and the last are written after the resend.
+// Another order's partition has expired nothing, and its first events are pruned from the table.
 func TestAddConsumer(t *testing.T) {
 	t.Parallel()
-	const deleted, resent, later = 3, 5, 2
+	const deleted, resent, later, pruned = 3, 5, 2, 2
 	o := newProduction(t)
 	o.installKafkaTools()
 	cluster, live, group := kafkatest.Shared(t), o.Topic("order"), o.AggregateType("billing")
@@ -69,35 +70,46 @@ func TestAddConsumer(t *testing.T) {
 	defer func() { o.must(db.Close()) }()
 	o.must(billing.CreateTables(o.Context(), db))
 
-	kafkatest.Topic(t, cluster, live, 1)
+	kafkatest.Topic(t, cluster, live, 12)
 	o.writeOrderEvents("order", 1, resent)
-	kafkatest.Read(t, o.Brokers(), kafkatest.Count(resent), live)
+	expiring := kafkatest.Read(t, o.Brokers(), kafkatest.Count(resent), live)[0].Partition
+	o.Exec(`BEGIN; SET LOCAL session_replication_role = replica; INSERT INTO outbox (aggregatetype, aggregateid, type, payload, headers)
+		SELECT aggregatetype, '43', type, payload || '{"order": "43"}', headers FROM outbox WHERE aggregateid = '42' ORDER BY position; COMMIT`)
+	for _, record := range kafkatest.Read(t, o.Brokers(), kafkatest.Count(2*resent), live) {
+		if string(record.Key) == "43" && record.Partition == expiring {
+			t.Fatal("both orders are in one partition")
+		}
+	}
 	o.Await(`SELECT done >= (SELECT max(position) FROM outbox WHERE aggregatetype = $1) FROM outbox_relay`, o.AggregateType("order"))
 	admin := kadm.NewClient(kafkatest.NewClient(t, cluster))
 	var start kadm.Offsets
-	start.AddOffset(live, 0, deleted, -1)
+	start.AddOffset(live, expiring, deleted, -1)
 	responses, err := admin.DeleteRecords(o.Context(), start)
 	o.must(err)
 	o.must(responses.Error())
 
-	o.requireOutput(fmt.Sprint(resent, " delivered, 0 dead-lettered"))
+	o.Exec(`DELETE FROM outbox WHERE aggregateid = '43' AND (headers ->> 'sequence')::int <= $1`, pruned)
+	const inTable = 2*resent - pruned
+
+	o.next() // the offsets
+	o.requireOutput(fmt.Sprint(inTable, " delivered, 0 dead-lettered"))
 	o.writeOrderEvents("order", resent+1, resent+later)
-	first := kafkatest.Read(t, o.Brokers(), kafkatest.Count(resent), separate)[0]
+	first := kafkatest.Read(t, o.Brokers(), kafkatest.Count(inTable), separate)[0]
 	if _, err := time.Parse(time.RFC3339, kafkatest.Header(first, "createdAt")); err != nil || kafkatest.Header(first, "eventType") == "" {
 		t.Errorf("the resent record has the headers %s", first.Headers)
 	}
-	o.bill(db, resent, kgo.ConsumerGroup(group), kgo.ConsumeTopics(separate))
+	o.bill(db, inTable, kgo.ConsumerGroup(group), kgo.ConsumeTopics(separate))
 	o.find(o.next(), fmt.Sprintf(`(?s)CURRENT-OFFSET +LOG-END-OFFSET.*%s +\d+ +%[2]d +%[2]d `, regexp.QuoteMeta(separate), resent))
-	o.bill(db, resent-deleted+later, kgo.ConsumerGroup(group))
+	o.bill(db, later, kgo.ConsumerGroup(group))
 	o.next()
 	o.requireAllExecuted()
 
-	if got, want := deployment.Query[string](o.Deployment, `SELECT concat_ws(' ', events, cents, state) FROM invoices`), "7 70 v7"; got != want {
-		t.Errorf("the invoice is %q, want %q", got, want)
+	if got, want := deployment.Query[string](o.Deployment, `SELECT string_agg(concat_ws(' ', events, cents, state), ', ' ORDER BY events DESC) FROM invoices`), "7 70 v7, 3 30 v5"; got != want {
+		t.Errorf("the invoices are %q, want %q", got, want)
 	}
 	ends, err := admin.ListEndOffsets(o.Context(), live)
 	o.must(err)
-	if end, _ := ends.Lookup(live, 0); end.Offset != resent+later {
+	if end, _ := ends.Lookup(live, expiring); end.Offset != resent+later {
 		t.Errorf("the live topic has received %d records, want %d", end.Offset, resent+later)
 	}
 }
