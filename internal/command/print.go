@@ -60,7 +60,7 @@ func printFile(s *settings.Settings, p daemon.Process, mistakes *options.Mistake
 // belongsToCommand selects the options of commands that run once. In a file, they would turn every start into that command.
 func belongsToCommand(name string) bool {
 	command, _, _ := strings.Cut(name, ".")
-	return ForPrinting[name] || name == "setup" || name == "check" || name == "dry-run" || command == "verify" || command == "resend"
+	return ForPrinting[name] || name == "setup" || name == "check" || name == "dry-run" || command == "show" || command == "verify" || command == "resend"
 }
 
 // isConnectionOption selects the options that say where and as whom to connect. They do not affect the records.

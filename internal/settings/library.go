@@ -29,6 +29,7 @@ var binaryOptions = []binaryOption{
 	{"check", runBinary},
 	{"setup.application.role", ""},
 	{"setup", "call outboxrelay.Setup, and pass it the administrator's connection string"},
+	{"show", runBinary},
 	{"verify", runBinary},
 	{"resend", runBinary},
 	{"config.print", runBinary},

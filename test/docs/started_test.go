@@ -1,8 +1,10 @@
 package docs_test
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,7 +14,7 @@ import (
 )
 
 // row finds what the guide says of the record.
-var row = regexp.MustCompile("(?m)^\\| (key|header `\\w+`|value) \\| `(.+)` \\|$")
+var shownPart = regexp.MustCompile(`(?m)^  (?:(key|value) +|header +(\w+): )(.+)$`)
 
 // TestGettingStarted follows docs/getting-started.md to its end.
 func TestGettingStarted(t *testing.T) {
@@ -28,9 +30,12 @@ func TestGettingStarted(t *testing.T) {
 	g.next(t) // event
 	g.arrived(t, 1)
 
-	said := map[string]string{}
-	for _, m := range row.FindAllStringSubmatch(read(t, path).prose, -1) {
-		said[m[1]] = m[2]
+	shown, said := strings.TrimSpace(g.next(t)), map[string]string{}
+	if example := read(t, path).in("text"); strings.TrimSpace(example[len(example)-1].text) != shown {
+		t.Errorf("the guide does not have the output of -show:\n%s", shown)
+	}
+	for _, m := range shownPart.FindAllStringSubmatch(shown, -1) {
+		said[cmp.Or(m[1], "header `"+m[2]+"`")] = m[3]
 	}
 	if got := firstRecord(t, g.brokers, topic); !maps.Equal(got, said) {
 		t.Errorf("the record is %q; the guide says %q", got, said)
@@ -45,7 +50,7 @@ func TestGettingStarted(t *testing.T) {
 	}
 }
 
-// firstRecord returns the parts of a topic's first record, named as in the guide's table.
+// firstRecord returns the parts of a topic's first record, each under its name.
 func firstRecord(t *testing.T, brokers, topic string) map[string]string {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ConsumeTopics(topic))

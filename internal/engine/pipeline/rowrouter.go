@@ -1,9 +1,11 @@
 package pipeline
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/router"
+	"github.com/outbox-relay/outbox-relay/router/kafka"
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
@@ -41,9 +43,16 @@ func (r *RowRouter) Route(values []schema.Datum) (id, key []byte, rec *router.Re
 	return id, key, rec
 }
 
-// Record returns a row's record, which is valid until the next call, or why a Handler would reject the row.
+// Record returns a row's record, which is valid until the next call, or why a Handler or the producer would reject the row.
 func (r *RowRouter) Record(values []schema.Datum) (*router.Record, error) {
-	return r.route(r.table.project(values, &r.table.newRow), &r.record)
+	rec, err := r.route(r.table.project(values, &r.table.newRow), &r.record)
+	if err != nil {
+		return nil, err
+	}
+	if !r.options.fits(rec) {
+		return nil, fmt.Errorf("the record has %d bytes, which with its batch exceeds max.request.size of %d", kafka.RecordSize(rec), r.options.MaxRequestSize)
+	}
+	return rec, schema.CheckTopicName(rec.Topic)
 }
 
 // Lossy returns the record that Debezium sends for a row of which it replaces a value, or else nil. The record is valid
