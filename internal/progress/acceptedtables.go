@@ -18,7 +18,7 @@ import (
 
 // AcceptedTables is the part of a SlotRecord that says which tables are accepted.
 type AcceptedTables struct {
-	// Known is false if no stream has listed its tables for this slot. The slot is then accepted with all of its tables.
+	// Known is false if the slot's last stream has not listed its tables. The slot is then accepted with all of its tables.
 	Known bool
 	// Listed is the content of the key tables, or nil if no row has that key.
 	Listed []uint32
@@ -36,7 +36,8 @@ const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[]
 // complete derives the rest from the record. The list belongs to the slot whose limit is stored. A limit that no
 // stream has stored is that of a switch from polling, which has sent only the tables that have progress rows.
 func (a *AcceptedTables) complete(r *SlotRecord) {
-	a.Known = r.Limit != 0 && (a.Listed != nil || r.history.SystemID == "")
+	current := a.Listed != nil && strings.HasSuffix(r.owner, listsTables)
+	a.Known = r.Limit != 0 && (current || r.history.SystemID == "")
 	a.checkpointed = r.Checkpointed
 	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh} {
 		slices.Sort(tables)

@@ -1,9 +1,12 @@
 package checkpoint
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/schema"
@@ -25,6 +28,20 @@ func TestFirstStreamedRowDoesNotOvertakeTheRowsFromBeforeTheSetup(t *testing.T) 
 		s.cfg.Recover = true
 		if dropped, err := s.Delivered(rel, first, 20); dropped || !errors.Is(err, want) {
 			t.Errorf("after %d of %d older rows: got %v (dropped: %t), want %v", sent, olderRows, err, dropped, want)
+		}
+	}
+}
+
+func TestOldRowOfATableThatHasJoinedWaitsForItsProgressRow(t *testing.T) {
+	t.Parallel()
+	const table, loadedAt = 16400, 100
+	errNoConnection := errors.New("no connection")
+	for joined, want := range map[uint32]error{table: errNoConnection, table + 1: nil} {
+		s := &Session{ledger: newLedger(10), filter: new(filter), gate: gate{loadedAt: loadedAt, passed: map[uint32]bool{}}}
+		s.cfg.Dial = func(context.Context) (*pgx.Conn, error) { return nil, errNoConnection }
+		s.Joined(joined)
+		if err := s.checkOlderRows(table, 0, loadedAt-1); !errors.Is(err, want) {
+			t.Errorf("after table %d has joined: got %v, want %v", joined, err, want)
 		}
 	}
 }

@@ -25,6 +25,7 @@ type Admission struct {
 	cfg *Config
 	// accepted is replaced as a whole. It is nil, and every table passes, until the record could be read.
 	accepted atomic.Pointer[tableSet]
+	atStart  tableSet // the first value of accepted
 	choice   atomic.Pointer[error]
 	due      atomic.Bool // see SnapshotDue
 	stored   atomic.Bool // the record needs no write
@@ -46,9 +47,12 @@ func beginAdmission(ctx context.Context, conn *pgx.Conn, cfg *Config, f *Facts) 
 	if !f.record.Writable {
 		return a, nil
 	}
-	accepted := a.recorded(f, &f.record)
-	return a, a.publish(ctx, conn, f, &f.record, accepted)
+	a.atStart = a.recorded(f, &f.record)
+	return a, a.publish(ctx, conn, f, &f.record, a.atStart)
 }
+
+// Joined reports that a table was not accepted when the stream began.
+func (a *Admission) Joined(table uint32) bool { return a.atStart != nil && !a.atStart[table] }
 
 // Accepts reports whether a table's events may be sent. If not, a Review may change that.
 func (a *Admission) Accepts(table uint32) bool {
@@ -103,7 +107,7 @@ func (a *Admission) Review(ctx context.Context, conn *pgx.Conn, streamed uint32)
 	} else {
 		err = a.search(ctx, conn, f, undecided, streamed, accepted)
 	}
-	a.ask(undecided, accepted, &record)
+	a.ask(f, undecided, accepted, &record)
 	if pgsession.IsLockTimeout(err) { // a locked table must not hold up the others
 		err = nil
 	}
@@ -136,6 +140,9 @@ func (a *Admission) search(ctx context.Context, conn *pgx.Conn, f *Facts, tables
 	}
 	var due []Table
 	for _, t := range tables {
+		if searched := a.lacking[t.OID].tables; searched != nil && isHidden(searched[0]) && !isHidden(t) {
+			delete(a.lacking, t.OID)
+		}
 		if a.lacking[t.OID].tables != nil || (streamed != 0 && t.OID != streamed) {
 			continue
 		}
@@ -180,18 +187,18 @@ func (a *Admission) writersEnded(ctx context.Context, conn *pgx.Conn, table uint
 }
 
 // ask updates Choice and SnapshotDue.
-func (a *Admission) ask(tables []Table, accepted tableSet, record *progress.SlotRecord) {
+func (a *Admission) ask(f *Facts, tables []Table, accepted tableSet, record *progress.SlotRecord) {
 	var all lackingRows
 	for _, t := range tables {
 		if lacking := a.lacking[t.OID]; !accepted[t.OID] {
 			all = lackingRows{tables: append(all.tables, lacking.tables...), unsearched: cmp.Or(all.unsearched, lacking.unsearched)}
 		}
 	}
-	a.due.Store(all.tables != nil && a.cfg.sendsRows() && record.Writable)
+	a.due.Store(all.areDue(a.cfg) && record.Writable)
 	if all.tables == nil {
 		a.choice.Store(nil)
 	} else {
-		a.choice.Store(new(joiningChoice(a.cfg, record, all)))
+		a.choice.Store(new(f.joiningChoice(a.cfg, record, all)))
 	}
 }
 

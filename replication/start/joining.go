@@ -2,6 +2,7 @@ package start
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -42,12 +43,16 @@ func (j *judge) takesOnTrust(tables []Table) bool {
 
 // joiningChoice is the question about tables that have joined with rows. The setup is an answer if it would
 // add progress rows from which slot recovery sends them, which takes an earlier checkpoint.
-func joiningChoice(cfg *Config, record *progress.SlotRecord, lacking lackingRows) error {
+func (f *Facts) joiningChoice(cfg *Config, record *progress.SlotRecord, lacking lackingRows) error {
 	choice := progress.ChooseSnapshotMode(lacking.names())
 	choice.Details = append(lacking.explain(cfg),
 		"The new events of such a table wait in the slot, which retains their WAL, until you choose and restart the relay")
 	if cfg.Recover && record.Checkpointed {
 		choice.Alternatives = slices.Insert(choice.Alternatives, 0, repair.Do("To send them by slot recovery, "+repair.RunSetup()))
+	}
+	if denied, found := errors.AsType[*repair.Problem](f.mayRead(lacking.tables)); found {
+		grant := repair.Run("The relay can neither examine nor send rows that it may not read. To grant access, which needs no restart", denied.SQL...)
+		choice.Alternatives = slices.Insert(choice.Alternatives, 0, grant)
 	}
 	return choice.Problem()
 }

@@ -38,6 +38,14 @@ func (l lackingRows) names() []dbstate.Name {
 	return names
 }
 
+// areDue reports that a snapshot of tables that have joined is wanted and possible. One that is not possible must not stop the other tables.
+func (l lackingRows) areDue(cfg *Config) bool {
+	return l.tables != nil && cfg.sendsRows() && !slices.ContainsFunc(l.tables, isHidden)
+}
+
+// isHidden reports that the role cannot read every row.
+func isHidden(t Table) bool { return !t.Usage || !t.Select || t.rowSecurity }
+
 func oidsOf(tables []Table) []uint32 {
 	oids := make([]uint32, len(tables))
 	for i, t := range tables {
@@ -136,7 +144,7 @@ var errNotSearchable = errors.New("a row is older than the slot, or there are to
 // readIDs adds a table to the search, unless the result is already certain or out of reach. The slot keeps
 // the catalog for every transaction that it can decode, so a row that is older than its catalog_xmin is not in it.
 func (s *slotSearch) readIDs(ctx context.Context, conn *pgx.Conn, slot string, t *Table) error {
-	if !t.Usage || !t.Select || t.rowSecurity || t.Whole.Index(s.column) < 0 {
+	if isHidden(*t) || t.Whole.Index(s.column) < 0 {
 		return nil
 	}
 	rows := `(SELECT xmin, ` + pgsession.Quote(s.column) + ` FROM ` + t.quoted() + ` LIMIT ` + fmt.Sprint(maxSearchedRows-s.rows+1) + `) r (written_by, id)`

@@ -155,3 +155,39 @@ func TestTurningOnSlotRecoveryDoesNotAnswerTheQuestion(t *testing.T) {
 	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
 	r.RequireDelivered()
 }
+
+func TestUnreadableJoiningTableWaitsForTheGrantWhileTheOthersFlow(t *testing.T) {
+	t.Parallel()
+	const grant = `GRANT SELECT ON "late"."outbox" TO "outbox_relay"`
+	for _, options := range [][]string{nil, {"-snapshot.mode=initial"}} {
+		t.Run(fmt.Sprint(options), func(t *testing.T) {
+			t.Parallel()
+			r := beforeJoining(t, plainTable, "ALL TABLES")
+			r.relay.Stop(t)
+			r.Exec(`REVOKE SELECT ON late.outbox FROM outbox_relay`)
+			r.Exec(r.lateEventSQL(1))
+			r.relay = r.Relay(options...).Streaming(t)
+			r.relay.AwaitRed(t, deployment.Timeout, grant)
+			r.awaitFirstTable()
+			r.requireNoLateEvent()
+
+			r.Exec(grant)
+			r.AwaitDelivery()
+			r.relay.AwaitReady(t)
+			r.RequireDelivered()
+		})
+	}
+}
+
+// bd249f3b sends every table, leaves the list of tables as it is, and stores an owner without its ending.
+func TestTableThatJoinedDuringARollbackNeedsNoChoice(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "ALL TABLES")
+	r.Exec(r.lateEventSQL(1))
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
+	r.relay.Stop(t)
+	r.Relay("-check").MustEnd(t, 2, joiningChoice...)
+
+	r.Exec(`UPDATE outbox_relay SET owner = replace(owner, ' with tables', '')`)
+	r.Relay("-check").MustEnd(t, 0)
+}

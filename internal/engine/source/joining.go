@@ -75,6 +75,9 @@ func (s *stream) withholds(rel *schema.Relation, commit pglogrepl.LSN) (bool, er
 			return false, err
 		}
 	}
+	if j.Joined(table) && s.progress != nil {
+		s.progress.Joined(table)
+	}
 	if j.passes[table] = j.Accepts(table); !j.passes[table] {
 		j.withheld.Store(new(append(slices.Clone(j.withheldEvents()), withheldEvent{table: table, commit: commit})))
 	}
