@@ -63,8 +63,9 @@ func (a *Admission) Accepts(table uint32) bool {
 // NeedsReview reports whether a Review could change anything, if the catalog has these tables.
 func (a *Admission) NeedsReview(tables []Table) bool {
 	accepted := a.accepted.Load()
+	isUnknown := func(table uint32) bool { return !(*accepted)[table] }
 	isNew := func(t Table) bool {
-		return accepted != nil && t.Chosen && t.logged() && t.Published && !(*accepted)[t.OID]
+		return accepted != nil && t.Chosen && t.logged() && t.Published && (isUnknown(t.OID) || slices.ContainsFunc(t.Parts, isUnknown))
 	}
 	return !a.stored.Load() || a.Choice() != nil || slices.ContainsFunc(tables, isNew)
 }
@@ -146,7 +147,7 @@ func (a *Admission) search(ctx context.Context, conn *pgx.Conn, f *Facts, tables
 		if a.lacking[t.OID].tables != nil || (streamed != 0 && t.OID != streamed) {
 			continue
 		}
-		ended, err := a.writersEnded(ctx, conn, t.OID, grace)
+		ended, err := a.writersEnded(ctx, conn, f, t.OID, grace)
 		if err != nil {
 			return err
 		}
@@ -171,7 +172,10 @@ func (a *Admission) search(ctx context.Context, conn *pgx.Conn, f *Facts, tables
 	return nil
 }
 
-func (a *Admission) writersEnded(ctx context.Context, conn *pgx.Conn, table uint32, grace time.Duration) (bool, error) {
+func (a *Admission) writersEnded(ctx context.Context, conn *pgx.Conn, f *Facts, table uint32, grace time.Duration) (bool, error) {
+	if f.scope != nil && f.scope.AllTables { // the table has always been published, and the slot is older than any open writer
+		return true, nil
+	}
 	if a.writers[table] == nil {
 		a.writers[table] = new(cursor.WriterWait)
 	}
@@ -205,10 +209,17 @@ func (a *Admission) ask(f *Facts, tables []Table, accepted tableSet, record *pro
 // publish records the accepted tables, and then lets them pass. Once the slot is confirmed past a table's rows, a search no longer
 // finds them. A running relay does not depend on its progress table, so after a rejected write they pass all the same.
 func (a *Admission) publish(ctx context.Context, conn *pgx.Conn, f *Facts, record *progress.SlotRecord, accepted tableSet) (err error) {
-	listed := oidsOf(slices.DeleteFunc(f.outboxes(), func(t Table) bool {
-		return !accepted[t.OID] || record.Tables.ByProgress(t.OID, a.cfg.polls())
-	}))
+	var listed []uint32
+	for _, t := range slices.DeleteFunc(f.outboxes(), func(t Table) bool { return !accepted[t.OID] }) {
+		if !record.Tables.ByProgress(t.OID, a.cfg.polls()) {
+			listed = append(listed, t.OID)
+		}
+		for _, part := range t.Parts { // one that is detached may match the table list, and its rows have been sent
+			listed, accepted[part] = append(listed, part), true
+		}
+	}
 	slices.Sort(listed)
+	listed = slices.Compact(listed)
 	if record.Writable && (record.Tables.Listed == nil || !slices.Equal(listed, record.Tables.Listed)) {
 		err = a.cfg.store().ListTables(ctx, conn, listed)
 	}

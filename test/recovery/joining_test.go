@@ -191,3 +191,52 @@ func TestTableThatJoinedDuringARollbackNeedsNoChoice(t *testing.T) {
 	r.Exec(`UPDATE outbox_relay SET owner = replace(owner, ' with tables', '')`)
 	r.Relay("-check").MustEnd(t, 0)
 }
+
+func TestOpenWriterDoesNotHoldBackATableThatWasAlwaysPublished(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "ALL TABLES")
+	r.relay.Stop(t)
+	writer := r.Connect()
+	_, err := writer.Exec(r.Context(), `BEGIN; `+strings.Replace(r.lateEventSQL(1), `'late'`, `'other'`, 1))
+	r.must(err)
+	r.Exec(r.lateEventSQL(1))
+	r.relay = r.Relay().Streaming(t)
+	r.AwaitDelivery()
+
+	_, err = writer.Exec(r.Context(), `COMMIT`)
+	r.must(err)
+	r.must(r.Judge().ExactlyOnce())
+}
+
+func TestDroppingAWithheldTableEndsTheQuestion(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.Exec(r.lateEventSQL(2))
+	r.relay = r.Relay(`-table.include.list=.*[.]outbox`).Streaming(t)
+	r.awaitFirstTable()
+	r.relay.AwaitRed(t, deployment.Timeout, joiningChoice...)
+
+	r.Exec(`DROP TABLE late.outbox`)
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
+	r.relay.AwaitReady(t)
+}
+
+func TestDetachedPartitionNeedsNoChoice(t *testing.T) {
+	t.Parallel()
+	const pattern = `-table.include.list=public.outbox,late.events.*`
+	r := beforeJoining(t, plainTable, "ALL TABLES")
+	r.relay.Stop(t)
+	r.Exec(`ALTER PUBLICATION outbox_relay SET (publish_via_partition_root);
+		CREATE TABLE late.events (LIKE late.outbox INCLUDING DEFAULTS) PARTITION BY LIST (type);
+		CREATE TABLE late.events_old PARTITION OF late.events DEFAULT; GRANT SELECT ON ALL TABLES IN SCHEMA late TO outbox_relay`)
+	r.relay = r.Relay(pattern).Streaming(t)
+	id := deployment.Query[string](r.Deployment, strings.Replace(r.lateEventSQL(1), "late.outbox", "late.events", 1)+` RETURNING id::text`)
+	r.must(r.Consumer.WaitFor(r.Context(), []judge.Committed{{ID: id}}))
+	r.relay.Stop(t)
+
+	r.Exec(`ALTER TABLE late.events DETACH PARTITION late.events_old`)
+	r.Relay(pattern, "-check").MustEnd(t, 0)
+}

@@ -50,6 +50,16 @@ func (j *joiningTables) settled(acked pglogrepl.LSN) pglogrepl.LSN {
 	return acked
 }
 
+// firstMissingFrom returns a withheld table that is not among the outboxes, as after it was dropped, or 0.
+func (j *joiningTables) firstMissingFrom(tables []start.Table) uint32 {
+	for _, e := range j.withheldEvents() {
+		if !slices.ContainsFunc(tables, func(t start.Table) bool { return t.Chosen && t.OID == e.table }) {
+			return e.table
+		}
+	}
+	return 0
+}
+
 // problem returns why a table's events are not sent, or nil.
 func (j *joiningTables) problem() error {
 	if j.Choice() == nil && j.withheldEvents() != nil {
@@ -96,9 +106,10 @@ func (s *stream) reviewTables(ctx context.Context) {
 	var reviewed *start.Sample
 	for logged := ""; ; {
 		if sample := s.report.board.read().slotSample; sample != reviewed && sample != nil && sample.Err == nil {
-			if reviewed = sample; j.NeedsReview(sample.Facts.Tables) {
+			reviewed = sample
+			if gone := j.firstMissingFrom(sample.Facts.Tables); gone != 0 || j.NeedsReview(sample.Facts.Tables) {
 				err := pgsession.WithConn(ctx, s.settings.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-					return j.Review(ctx, conn, 0)
+					return j.Review(ctx, conn, gone)
 				})
 				if ctx.Err() == nil {
 					failures.observe(err)
