@@ -1,10 +1,12 @@
 package kafka_test
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
 
+	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -150,5 +152,16 @@ func TestServiceWithoutAnotherWayCreatesTopicsAutomatically(t *testing.T) {
 				t.Errorf("want the warning only if the options ask the relay to create topics:\n%s", log)
 			}
 		})
+	}
+}
+
+func TestCheckReportsACreationThatTheClusterRejects(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, kfake.AllowAutoTopicCreation())
+	c.reportSettings(map[string]string{"auto.create.topics.enable": "true"})
+	c.Fault(kfake.Fault{Keys: creationKey, Topic: "trial", Err: kerr.InvalidReplicationFactor, Count: -1})
+	facts, err := kafka.Check(t.Context(), c.config(), kafka.Topics{Trial: "trial"})
+	if err != nil || len(facts.Topics) != 1 || !errors.Is(facts.Topics[0].Err, sarama.ErrInvalidReplicationFactor) {
+		t.Errorf("got %+v, want the rejection of the trial; error: %v", facts.Topics, err)
 	}
 }

@@ -39,6 +39,8 @@ type TopicFacts struct {
 	Name    string
 	Missing bool
 	New     *NewTopic // how the relay would create it; nil if it would not, or that is unknown
+	// NotByRelay reports that the relay leaves the creation of a missing topic to the operator or the cluster.
+	NotByRelay bool
 	// Err says why no record would pass: the topic is missing and may not or cannot
 	// be made, or this user may not see it.
 	Err        error
@@ -172,7 +174,7 @@ func (k *checker) facts(s *Facts, want Topics) error {
 	if want.Trial != "" && s.named(want.Trial) {
 		t := k.toBeCreated(want.Trial)
 		s.Trial = t.New
-		if t.New == nil && k.cfg.TopicCreation.Enable { // without that option, nobody has asked for new topics
+		if t.New == nil && (k.cfg.TopicCreation.Enable || (t.Err != nil && !t.NotByRelay)) {
 			s.Topics = append(s.Topics, t)
 		}
 	}
@@ -294,7 +296,7 @@ func (k *checker) toBeCreated(name string) TopicFacts {
 	case err != nil:
 		t.Err = err
 	case made.creator != byRelay:
-		t.Err = notCreated(name, made)
+		t.NotByRelay, t.Err = true, notCreated(name, made)
 	case made.code == sarama.ErrNotController:
 		t.ConfigErr = k.notController()
 	case made.code == sarama.ErrNoError:
