@@ -88,7 +88,12 @@ func describeLosses(losses schema.Loss) string {
 
 // messagePayloads says how the payloads of logical messages are sent.
 func (n *notes) messagePayloads() {
-	if n.Replication.Messages.Enabled() && !n.RouterOptions.ExpandMessages {
+	switch {
+	case !n.Replication.Messages.Enabled():
+	case n.RouterOptions.ExpandMessages:
+		n.ok("values", "the payload of a logical message is expanded as Debezium does it, because the configuration is a connector's, "+
+			"or sets table.expand.json.payload, message.fields.null.include or extended.headers.enabled")
+	default:
 		n.ok("values", "the payload of a logical message is sent as its JSON text; to expand it as Debezium and earlier relays do, set %s",
 			repair.Setting("message.fields.null.include", "false"))
 	}
