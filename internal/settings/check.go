@@ -9,6 +9,6 @@ type checking struct {
 }
 
 func (c *checking) declare(g *options.Group) {
-	g.Bool(&c.On, "check", false, "run read-only preflight checks, print how to fix each problem, and exit with the code that startup would give")
+	g.Bool(&c.On, "check", false, "run read-only preflight checks, print how to fix each problem, and exit; the exit code is the one that startup would give")
 	g.String(&c.Format, "check.format", "text", "output format of -check", options.OneOf("text", "json"))
 }

@@ -16,7 +16,7 @@ type verifyOptions struct {
 }
 
 func (v *verifyOptions) declare(g *options.Group) {
-	g.String(&v.Where, "verify", "", "compare the rows that match an SQL `condition` (true for all) with Kafka, and exit; for up to 20 rows, print where each event is", options.NotEmpty(), options.Verbatim())
+	g.String(&v.Where, "verify", "", "compare the rows that match an SQL `condition` with Kafka, and exit; true selects all; for up to 20 rows, print where each event is", options.NotEmpty(), options.Verbatim())
 	g.String(&v.Format, "verify.format", "text", "format of the report", options.OneOf("text", "json"))
 	g.String(&v.TimeColumn, "verify.time.column", "", "timestamptz `column` with each row's insert time, to tell missing events from expired ones; names such as created_at are detected")
 	g.Duration(&v.Wait, "verify.wait", 30*time.Second, "how long to wait for a running relay or connector to deliver the rows", options.AtLeast(time.Duration(0)))

@@ -43,6 +43,8 @@ func TestIncidentPage(t *testing.T) {
 			o.skipEvent(mode == "replication")
 			id := o.redriveDeadLetters(deadTopic)
 			o.repairRow(deadTopic)
+			o.set("ID", id)
+			o.requireOutput(`"id":"`+id+`"`, `"topic":"`+o.Topic("public")+`"`)
 			o.findEvent(id)
 			o.resendSince()
 			o.requireOutput("OK: all")

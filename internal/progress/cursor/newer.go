@@ -30,3 +30,14 @@ func (t *Table) UnusedAt(ctx context.Context, conn *pgx.Conn, in Range, h Horizo
 	unused.Add(newer...)
 	return unused, nil
 }
+
+// FindTable returns the table that has an OID, or pgx.ErrNoRows if there is none with that position column.
+func FindTable(ctx context.Context, conn *pgx.Conn, oid uint32, position string) (Table, error) {
+	const nameSQL = `SELECT nspname::text, relname::text FROM pg_catalog.pg_class c
+		JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+		JOIN pg_catalog.pg_attribute a ON attrelid = c.oid AND attname = $2 AND atttypid = ANY ('{int2,int4,int8}'::regtype[])
+		WHERE c.oid = $1::oid`
+	t := Table{Position: position}
+	err := conn.QueryRow(ctx, nameSQL, pgsession.Mode(conn, nameSQL), oid, position).Scan(&t.Name.Schema, &t.Name.Table)
+	return t, err
+}
