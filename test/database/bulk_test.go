@@ -29,7 +29,7 @@ const (
 
 	bulkSQL       = `INSERT INTO other SELECT generate_series(1, 600000)`
 	senderIdleSQL = `SELECT count(*) = 1 FROM pg_stat_activity WHERE lower(wait_event) = 'walsenderwaitforwal' AND query LIKE 'START_REPLICATION%'
-		AND EXISTS (SELECT FROM outbox_relay WHERE owner LIKE '% streaming from %')`
+		AND EXISTS (SELECT FROM outbox_relay WHERE owner LIKE '% streaming from %' AND version > 0)`
 )
 
 func besideOtherTable(t *testing.T, options ...string) *deployment.Deployment {

@@ -32,8 +32,9 @@ func TestSlotBeforePublication(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, outboxTable, `SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')`)
 	r.insert(t, "r1")
+	r.launch(t).MustEnd(t, exitConfig, "existing rows", "cannot be searched")
 	for range 2 { // the first makes the publication
-		r.launch(t).MustEnd(t, exitHuman, "publication", "pg_drop_replication_slot")
+		r.launch(t, "-snapshot.mode=no_data").MustEnd(t, exitHuman, "publication", "pg_drop_replication_slot")
 	}
 	r.dropSlot(t)
 	p := r.stream(t, "-snapshot.mode", "when_needed")

@@ -67,7 +67,7 @@ func TestDeadLetterBeforeTheFirstCheckpointSurvivesACrash(t *testing.T) {
 	if _, err := writer.Exec(t.Context(), "BEGIN; "+r.InsertSQL()); err != nil {
 		t.Fatal(err)
 	}
-	relay := r.Relay().Streaming(t)
+	relay := r.Relay("-snapshot.mode=no_data").Streaming(t) // otherwise the start itself waits for the writer
 	dead := r.insert(tooLarge)
 	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
 	relay.Kill(t)

@@ -60,7 +60,7 @@ func TestEachRejectedFunctionIsHarmlessOrNamed(t *testing.T) {
 					t.Skip("this version of PostgreSQL lacks the function")
 				}
 				first := d.Relay().Listening(t)
-				d.Await(`SELECT count(*) > 0 FROM outbox_relay WHERE owner LIKE '% streaming from %'`)
+				d.Await(`SELECT count(*) > 0 FROM outbox_relay WHERE owner LIKE '% streaming from %' AND version > 0`)
 				first.Stop(t)
 				deployment.DB(d.Server).RejectFunctions(t, "^"+function+"$")
 				t.Log("result:", journeyWithout(t, d, function, recovers))

@@ -74,7 +74,7 @@ func TestSlotReplacedBehindLockedProgressTableIsNoticed(t *testing.T) {
 	lock := r.Connect()
 	_, err := lock.Exec(r.Context(), `BEGIN; LOCK outbox_relay`)
 	r.must(err)
-	r.relay = r.Relay().Streaming(t)
+	r.relay = r.Relay("-snapshot.mode=no_data").Streaming(t) // otherwise it waits for the lock
 	r.Exec(r.InsertSQL())
 	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
 	r.must(lock.Close(r.Context()))
@@ -88,7 +88,7 @@ func TestStandbyNoticesSlotThatWasReplacedBehindBriefLock(t *testing.T) {
 	r := withoutPosition(t)
 	r.SetUp("-slot.create")
 	r.relay = r.Relay("-slot.create").Streaming(t)
-	standby := r.Relay()
+	standby := r.Relay("-snapshot.mode=no_data") // otherwise it waits for the lock
 	standby.Await(t, 0, "waiting for the replication slot")
 	standby.Send(t, syscall.SIGSTOP)
 	r.stopRelay()

@@ -11,8 +11,8 @@ import (
 
 const (
 	searchMessage = "searching the replication slot"
-	// unrelatedPublicationSQL makes the next start recover, although the slot has every event.
-	unrelatedPublicationSQL = `CREATE PUBLICATION warehouse FOR ALL TABLES`
+	// rewritePublicationSQL makes the next start recover, although the slot has every event.
+	rewritePublicationSQL = `ALTER PUBLICATION outbox_relay SET (publish = 'insert')`
 	// holdSearchSQL makes the search wait for advisory lock 7.
 	holdSearchSQL = `ALTER FUNCTION pg_logical_slot_get_binary_changes RENAME TO original_changes;
 		CREATE FUNCTION pg_catalog.pg_logical_slot_get_binary_changes(name, pg_lsn, int, VARIADIC text[] DEFAULT '{}') RETURNS TABLE (data bytea)
@@ -25,7 +25,7 @@ func TestLargeRowOfAnotherTableDoesNotBlockRecovery(t *testing.T) {
 	r.Exec(`CREATE TABLE files (body bytea); ALTER PUBLICATION outbox_relay ADD TABLE files`)
 	r.Exec(`INSERT INTO files VALUES (convert_to(repeat('x', 35000000), 'UTF8'))`)
 	r.writeRow("waiting", 1)
-	r.Exec(unrelatedPublicationSQL)
+	r.Exec(rewritePublicationSQL)
 	r.restart()
 	r.awaitLog(0, startedMessage)
 	r.requireNewestLast()
@@ -40,7 +40,7 @@ func TestOversizedOutboxRowOnlyWarnsAndHidesNoDeletedRow(t *testing.T) {
 	r.Exec(`ALTER TABLE outbox ADD attachment text; ALTER TABLE outbox ALTER attachment SET DEFAULT repeat('x', 3000000)`) // no record uses it
 	r.writeRow("large", 1)
 	r.Exec(`ALTER TABLE outbox ALTER attachment DROP DEFAULT`)
-	r.Exec(unrelatedPublicationSQL)
+	r.Exec(rewritePublicationSQL)
 	r.Relay("-check").MustEnd(t, 0, uncheckedMessage, "1 outbox rows are larger than -max.row.size")
 
 	r.writeDeletedRow("deleted", 1)
@@ -52,7 +52,7 @@ func TestCanceledSearchIsReportedAndRepeated(t *testing.T) {
 	r := stopAtCheckpoint(t, deployment.Config{FakeKafka: true})
 	r.writeDeletedRow("deleted", 1)
 	r.writeRow("waiting", 1)
-	r.Exec(unrelatedPublicationSQL + ";" + holdSearchSQL)
+	r.Exec(rewritePublicationSQL + ";" + holdSearchSQL)
 	gate := r.Connect()
 	_, err := gate.Exec(r.Context(), `SELECT pg_advisory_lock(7)`)
 	r.must(err)
@@ -106,7 +106,7 @@ func TestPrunedRowsInARewoundSlotAreNotUnsent(t *testing.T) {
 	r.SetKafkaDown(false)
 	r.Await(`SELECT NOT active FROM pg_replication_slots`)
 
-	r.Exec(unrelatedPublicationSQL)
+	r.Exec(rewritePublicationSQL)
 	r.writeRow("pruned", 6)
 	r.restart()
 	r.awaitLog(0, "slot recovery complete")

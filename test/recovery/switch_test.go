@@ -22,7 +22,7 @@ func TestSwitchToPollingWaitsForTableThatLeftMeanwhile(t *testing.T) {
 	r.CreateSlot()
 	r.ApplyDDL("-mode", "polling")
 	commit := r.openWriter()
-	r.relay = r.Relay("-mode", "polling").Listening(t)
+	r.relay = r.Relay("-mode", "polling", "-snapshot.mode=no_data").Listening(t) // otherwise the start itself waits for the writer
 	r.awaitLog(0, "mode switch is waiting")
 
 	r.Exec(`ALTER TABLE billing.outbox RENAME TO retired`)

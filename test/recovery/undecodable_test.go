@@ -90,7 +90,8 @@ func TestAdviceForSlotThatOverlooksTableWithoutRecovery(t *testing.T) {
 	onBothVersions(t, func(t *testing.T, server pgserver.Config) {
 		t.Helper()
 		r := setUp(t, deployment.Config{Server: server, FakeKafka: true, Options: []string{"slot.recover=false"}})
-		r.overlookTableWhileSlotIsCreated(func() { r.relay = r.Relay("-slot.create") })
+		// Without a mode, the relay would first ask about the rows, because it cannot search this slot for them.
+		r.overlookTableWhileSlotIsCreated(func() { r.relay = r.Relay("-slot.create", "-snapshot.mode=no_data") })
 		r.StartWriting()
 
 		advice := r.stopAtUndecodableSlot()
