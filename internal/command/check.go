@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"github.com/mattn/go-isatty"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
 
 	"github.com/outbox-relay/outbox-relay/internal/config/options"
-	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
 	"github.com/outbox-relay/outbox-relay/internal/setup/check"
@@ -21,7 +18,7 @@ import (
 
 // runCheck is -check.
 func runCheck(ctx context.Context, s *settings.Settings, p daemon.Process) error {
-	config, err := s.Complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), s.Relay.Replication.Slot, s.MaxTopics))
+	config, err := s.CompleteForCommand()
 	if err != nil {
 		return daemon.Configuration(err)
 	}

@@ -4,10 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
-
-	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -17,7 +13,7 @@ import (
 // so a failure becomes a warning.
 func findDeleting(ctx context.Context, s *settings.Settings, p daemon.Process) *progress.Deleting {
 	var found *progress.Deleting
-	config, err := s.Complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), s.Relay.Replication.Slot, s.MaxTopics))
+	config, err := s.CompleteForCommand()
 	if err == nil {
 		found, err = config.FindDeleting(ctx)
 	}

@@ -6,10 +6,6 @@ import (
 	"fmt"
 	"syscall"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
-
-	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/process/daemon"
 	"github.com/outbox-relay/outbox-relay/internal/settings"
@@ -18,7 +14,7 @@ import (
 
 // runShow is -show. Exit code 3 always means that a row cannot be sent.
 func runShow(ctx context.Context, s *settings.Settings, p daemon.Process) error {
-	config, err := s.Complete(zerolog.Nop(), health.NewMetrics(prometheus.NewRegistry(), s.Relay.Replication.Slot, s.MaxTopics))
+	config, err := s.CompleteForCommand()
 	if err != nil {
 		return daemon.Configuration(err)
 	}

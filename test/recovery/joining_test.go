@@ -37,6 +37,12 @@ func (r *rig) lateEventSQL(version int) string {
 		VALUES (gen_random_uuid(), '%s', 'late', 'Changed', '{"version": %d}')`, r.AggregateType("late"), version)
 }
 
+// openLateWriter inserts an event of another key into late.outbox, and leaves its transaction open.
+func (r *rig) openLateWriter() (commit func()) {
+	r.t.Helper()
+	return r.openTransaction(strings.Replace(r.lateEventSQL(1), `'late'`, `'other'`, 1))
+}
+
 // awaitFirstTable waits until a new event of public.outbox has arrived.
 func (r *rig) awaitFirstTable() {
 	r.t.Helper()
@@ -109,17 +115,14 @@ func TestJoiningTableIsJudgedAfterItsOpenWriters(t *testing.T) {
 	t.Parallel()
 	r := beforeJoining(t, plainTable, "TABLE public.outbox")
 	r.relay.Stop(t)
-	writer := r.Connect()
-	_, err := writer.Exec(r.Context(), `BEGIN; `+strings.Replace(r.lateEventSQL(1), `'late'`, `'other'`, 1))
-	r.must(err)
+	commit := r.openLateWriter()
 	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
 	r.Exec(r.lateEventSQL(1))
 	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
 	r.awaitFirstTable()
 	r.requireNoLateEvent()
 
-	_, err = writer.Exec(r.Context(), `COMMIT`)
-	r.must(err)
+	commit()
 	r.AwaitDelivery()
 	r.RequireDelivered()
 }
@@ -196,15 +199,12 @@ func TestOpenWriterDoesNotHoldBackATableThatWasAlwaysPublished(t *testing.T) {
 	t.Parallel()
 	r := beforeJoining(t, plainTable, "ALL TABLES")
 	r.relay.Stop(t)
-	writer := r.Connect()
-	_, err := writer.Exec(r.Context(), `BEGIN; `+strings.Replace(r.lateEventSQL(1), `'late'`, `'other'`, 1))
-	r.must(err)
+	commit := r.openLateWriter()
 	r.Exec(r.lateEventSQL(1))
 	r.relay = r.Relay().Streaming(t)
 	r.AwaitDelivery()
 
-	_, err = writer.Exec(r.Context(), `COMMIT`)
-	r.must(err)
+	commit()
 	r.must(r.Judge().ExactlyOnce())
 }
 

@@ -159,13 +159,19 @@ func (r *rig) awaitCheckpointWithGap() {
 // openWriter inserts an event and leaves its transaction open until commit is called.
 func (r *rig) openWriter() (commit func()) {
 	r.t.Helper()
+	return r.openTransaction(r.InsertSQL())
+}
+
+// openTransaction executes a statement, and leaves its transaction open.
+func (r *rig) openTransaction(statement string) (commit func()) {
+	r.t.Helper()
 	conn := r.Connect()
 	exec := func(sql string) {
 		if _, err := conn.Exec(r.Context(), sql); err != nil {
 			r.t.Fatal(err)
 		}
 	}
-	exec("BEGIN; " + r.InsertSQL())
+	exec("BEGIN; " + statement)
 	return func() { exec("COMMIT") }
 }
 
