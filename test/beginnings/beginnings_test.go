@@ -23,7 +23,7 @@ var (
 	seeds       = listFlag("seeds", "comma-separated `seeds` that TestSeeds runs")
 	versions    = listFlag("versions", "comma-separated major `versions` of PostgreSQL, of which each seed selects one")
 	atOnce      = flag.Int("at-once", 10, "how many rounds run at the same time")
-	patience    = flag.Duration("patience", proctest.Patience, "the longest wait for anything that must happen")
+	waitTimeout = flag.Duration("wait-timeout", proctest.Patience, "the longest wait for anything that must happen")
 	relayCommit = flag.String("relay", "", "run the programs of this `commit` instead of the current ones")
 	showLogs    = flag.Bool("logs", false, "also log the plan and the programs' output of a round that passes")
 )

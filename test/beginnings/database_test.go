@@ -63,7 +63,7 @@ func (d *database) url(role string) string {
 
 func (d *database) connect() *pgx.Conn {
 	d.t.Helper()
-	conn, err := pgx.Connect(wait.Context(d.t, *patience), d.server.DSN(databaseName))
+	conn, err := pgx.Connect(wait.Context(d.t, *waitTimeout), d.server.DSN(databaseName))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -76,14 +76,14 @@ func closeConn(conn *pgx.Conn) {
 
 func (d *database) restart(mode pgserver.Mode) {
 	closeConn(d.conn)
-	if err := d.server.Restart(wait.Context(d.t, *patience), mode); err != nil {
+	if err := d.server.Restart(wait.Context(d.t, *waitTimeout), mode); err != nil {
 		d.t.Fatal(err)
 	}
 	d.conn = d.connect()
 }
 
 func (d *database) try(conn *pgx.Conn, sql string) error {
-	ctx, cancel := context.WithTimeout(d.t.Context(), *patience)
+	ctx, cancel := context.WithTimeout(d.t.Context(), *waitTimeout)
 	defer cancel()
 	_, err := conn.Exec(ctx, sql)
 	return err
@@ -104,7 +104,7 @@ func (d *database) exec(sql string) {
 // query returns the only value of a query's result.
 func query[T any](d *database, sql string, args ...any) (value T) {
 	d.t.Helper()
-	ctx, cancel := context.WithTimeout(d.t.Context(), *patience)
+	ctx, cancel := context.WithTimeout(d.t.Context(), *waitTimeout)
 	defer cancel()
 	if err := d.conn.QueryRow(ctx, sql, args...).Scan(&value); err != nil {
 		d.t.Fatalf("%s: %v", sql, err)

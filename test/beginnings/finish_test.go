@@ -33,14 +33,14 @@ func (r *round) deliverAndJudge(consumer *judge.Consumer) {
 	for {
 		written, incidents := r.writeLastEvents(), r.incidents()
 		r.await("the relays have confirmed the last events", func() bool { return r.database.confirmed(written) })
-		complete := r.allow(*patience, arrived)
+		complete := r.allow(*waitTimeout, arrived)
 		r.interruptions.cancelPending()
 		r.attend()
 		if !complete || (r.incidents() == incidents && r.database.confirmed(written)) {
 			break
 		}
 	}
-	if err := consumer.ReadAll(wait.Context(r.t, *patience)); err != nil {
+	if err := consumer.ReadAll(wait.Context(r.t, *waitTimeout)); err != nil {
 		r.t.Fatal(err)
 	}
 	r.supervise()

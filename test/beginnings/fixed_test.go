@@ -19,7 +19,7 @@ var fixedSeeds = []uint64{
 	224,  // the rows from before a hand-made slot are skipped
 	1995, // the relay dies at its slot's creation, and then skips a row that committed meanwhile
 	845,  // the rows of a joining table are skipped
-	1238, // another tool's publication makes the relay give up its slot
+	1238, // another tool's publication makes the relay replace its slot
 }
 
 func TestFixedBeginnings(t *testing.T) { runRounds(t, fixedSeeds) }

@@ -236,7 +236,7 @@ func (r *round) superviseRelay(p *program) (stays bool) {
 
 // exitCode is for a process that has ended.
 func (r *round) exitCode(p *program) int {
-	code, err := p.Wait(wait.Context(r.t, *patience))
+	code, err := p.Wait(wait.Context(r.t, *waitTimeout))
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ const (
 // await fails the round unless a condition comes to hold.
 func (r *round) await(what string, holds func() bool) {
 	r.t.Helper()
-	if !r.allow(*patience, holds) {
+	if !r.allow(*waitTimeout, holds) {
 		r.t.Fatalf("waited in vain until %s", what)
 	}
 }

@@ -71,7 +71,7 @@ func (r *round) answerAboutLargeTable(p *program, advice string) {
 	}
 	script := r.printDDL([]beginnings.Table{beginnings.Joining}, "-print-ddl=adopt", "-mode=polling")
 	r.commitAll()
-	psql := exec.CommandContext(wait.Context(r.t, *patience), "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", r.database.server.DSN(databaseName))
+	psql := exec.CommandContext(wait.Context(r.t, *waitTimeout), "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", r.database.server.DSN(databaseName))
 	psql.Stdin = strings.NewReader(script)
 	if output, err := psql.CombinedOutput(); err != nil {
 		r.t.Fatalf("the script of -print-ddl=adopt has failed: %v\n%s", err, output)
@@ -103,7 +103,7 @@ func (r *round) migrate() {
 	migration := r.printDDL(r.plan.Tables(), "-print-ddl=migration")
 	conn := r.database.connect()
 	defer closeConn(conn)
-	if len(r.application.open) > 0 { // they can end only if the migration gives up
+	if len(r.application.open) > 0 { // they can end only if the migration times out
 		err := r.database.try(conn, `SET LOCAL lock_timeout = '100ms';`+migration)
 		if err == nil {
 			return
