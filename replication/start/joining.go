@@ -28,8 +28,8 @@ func (s *Session) readJoining(ctx context.Context, f *Facts) (err error) {
 		return nil
 	}
 	tables := slices.DeleteFunc(f.published(), func(t Table) bool { return f.record.Tables.Has(t.OID, s.cfg.polls()) })
-	looks := s.memory == nil
-	if len(tables) > 0 && (looks || (!f.Slot.Active && (s.cfg.sendsRows() || s.judge(f).takesOnTrust(tables)))) {
+	looks, sends := s.memory == nil, s.cfg.sendsRows() && !s.cfg.JoiningPostponed
+	if len(tables) > 0 && (looks || (!f.Slot.Active && (sends || s.judge(f).takesOnTrust(tables)))) {
 		f.joining, err = findLacking(ctx, s.sql, s.cfg, f.Slot, tables)
 	}
 	return err

@@ -210,11 +210,7 @@ func TestOpenWriterDoesNotHoldBackATableThatWasAlwaysPublished(t *testing.T) {
 
 func TestDroppingAWithheldTableEndsTheQuestion(t *testing.T) {
 	t.Parallel()
-	r := beforeJoining(t, plainTable, "TABLE public.outbox")
-	r.relay.Stop(t)
-	r.Exec(r.lateEventSQL(1))
-	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
-	r.Exec(r.lateEventSQL(2))
+	r := withOlderLateRow(t)
 	r.relay = r.Relay(`-table.include.list=.*[.]outbox`).Streaming(t)
 	r.awaitFirstTable()
 	r.relay.AwaitRed(t, deployment.Timeout, joiningChoice...)
@@ -239,4 +235,32 @@ func TestDetachedPartitionNeedsNoChoice(t *testing.T) {
 
 	r.Exec(`ALTER TABLE late.events DETACH PARTITION late.events_old`)
 	r.Relay(pattern, "-check").MustEnd(t, 0)
+}
+
+// withOlderLateRow returns a stopped relay whose slot lacks the first of two events of late.outbox.
+func withOlderLateRow(t *testing.T) *rig {
+	t.Helper()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.Exec(r.lateEventSQL(2))
+	return r
+}
+
+const snapshotPostponed = "the snapshot of a new outbox table is postponed"
+
+func TestRejectedSnapshotOfAJoiningTableDoesNotStopTheOthers(t *testing.T) {
+	t.Parallel()
+	r := withOlderLateRow(t)
+	accept := r.RejectTopic(r.Topic("late"))
+	r.relay = r.Relay("-snapshot.mode=initial").Listening(t)
+	r.awaitFirstTable()
+	r.relay.AwaitRed(t, deployment.Timeout, snapshotPostponed)
+	r.requireNoLateEvent()
+
+	accept()
+	r.AwaitDelivery()
+	r.relay.AwaitReady(t)
+	r.RequireDelivered()
 }

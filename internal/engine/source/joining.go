@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,6 +26,7 @@ import (
 // joiningTables is what a stream has done about the tables that its Admission does not accept.
 type joiningTables struct {
 	*start.Admission
+	snapshots *joiningSnapshots
 	// passes says for each table that the stream has met whether its events are sent. It belongs to the stream's goroutine.
 	passes map[uint32]bool
 	// withheld has the first event of each table that does not pass, in the stream's order. It is replaced as a whole.
@@ -64,6 +66,14 @@ func (j *joiningTables) firstMissingFrom(tables []start.Table) uint32 {
 func (j *joiningTables) problem() error {
 	if j.Choice() == nil && j.withheldEvents() != nil {
 		return errUnexamined
+	}
+	return j.obstacle()
+}
+
+// obstacle returns what keeps the existing rows of a table from being sent, or nil.
+func (j *joiningTables) obstacle() error {
+	if j.SnapshotDue() {
+		return cmp.Or(j.snapshots.postponed(), errTableAccepted)
 	}
 	return j.Choice()
 }
@@ -116,11 +126,11 @@ func (s *stream) reviewTables(ctx context.Context) {
 				}
 			}
 		}
-		if j.SnapshotDue() || slices.ContainsFunc(j.withheldEvents(), func(e withheldEvent) bool { return j.Accepts(e.table) }) {
+		if (j.SnapshotDue() && j.snapshots.postponed() == nil) || slices.ContainsFunc(j.withheldEvents(), func(e withheldEvent) bool { return j.Accepts(e.table) }) {
 			s.consumer.Abort(errTableAccepted) // draining would let a missing topic stop all others
 			return
 		}
-		if choice := j.Choice(); errorText(choice) != logged {
+		if choice := j.Choice(); errorText(choice) != logged && !j.SnapshotDue() {
 			if logged = errorText(choice); choice != nil {
 				s.report.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).
 					Msg("the events of a table wait for a choice about its existing rows")

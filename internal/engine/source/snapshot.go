@@ -32,6 +32,9 @@ type Snapshot struct {
 	rows     uint64
 	recorded bool // PostgreSQL has stored that the snapshot is complete
 	complete bool
+
+	joining   *joiningSnapshots // nil unless it has only tables that have joined
+	stopWatch func()            // of joining; nil before Run
 }
 
 // Replay returns a Source for a snapshot that the caller owns. It stores no progress.
@@ -44,6 +47,9 @@ func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Sess
 	s := &Snapshot{snapshot: snapshot, session: session, settings: m.effective, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	if session != nil {
 		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
+		if !session.Snapshot.IsWhole() {
+			s.joining = &m.joining
+		}
 		// Not for a replay: its command has said how the rows are sorted.
 		session.Snapshot.OnUnordered = func(table *schema.Relation, watch *progress.OrderWatch) {
 			watch.Warn(new(m.report.log.With().Stringer("table", table).Logger()))
@@ -62,6 +68,9 @@ var errSnapshotStopped = errors.New("stopped during a snapshot")
 func (s *Snapshot) Run(ctx, stop context.Context, c Consumer) error {
 	if s.lock != nil {
 		s.lock.OnLoss(c.Abort) // also while the session drains
+	}
+	if s.joining != nil {
+		s.stopWatch = s.joining.watch(ctx, c) // the same
 	}
 	reading, endReading := context.WithCancelCause(ctx)
 	defer endReading(nil)
@@ -171,6 +180,11 @@ func (s *Snapshot) Salvage(context.Context, bool) error { return nil }
 
 // Close implements Source.
 func (s *Snapshot) Close() {
+	if s.stopWatch != nil {
+		if s.stopWatch(); s.recorded {
+			s.joining.completed()
+		}
+	}
 	s.progress.clear()
 	if s.session != nil {
 		s.session.Close()

@@ -77,5 +77,14 @@ func (d *Deployment) RejectRecords() (accept func()) {
 	return d.kafka.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1}).Remove
 }
 
+// RejectTopic is RejectRecords for one topic, which the broker reports as missing.
+func (d *Deployment) RejectTopic(topic string) (accept func()) {
+	d.t.Helper()
+	if !d.config.FakeKafka {
+		d.t.Fatal("RejectTopic requires Config.FakeKafka")
+	}
+	return d.kafka.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1}).Remove
+}
+
 // Brokers returns the addresses of the Kafka cluster.
 func (d *Deployment) Brokers() []string { return strings.Split(d.kafka.bootstrap, ",") }
