@@ -16,7 +16,7 @@ const droppedSQL = `NOT EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid = outb
 
 // identifiedSQL is the outbox of a row r, or 0 if its table was dropped before a dump. The dump then has a number
 // instead of a name, and the new server may have given that OID to another table. pg_upgrade keeps OIDs too,
-// so the stored name decides. Earlier releases stored none.
+// so the stored name decides. Rows before format 5 have none.
 func (s Store) identifiedSQL() string {
 	return `CASE WHEN (state #>> '{origin,table}' = r.outbox::oid::text
 			AND state #>> '{origin,system}' <> (SELECT system_identifier::text FROM pg_control_system())) IS NOT true THEN r.outbox::oid

@@ -21,7 +21,7 @@ import (
 // fillerSQL is NULL if no filler is known, or if the checksum belongs to another list.
 var fillerSQL = `nullif(split_part(p.state ->> 'filler', ` + listTagSQL(deadSQL) + `, 2), '')::numeric`
 
-// listTagSQL returns the prefix that ties a checksum to its list. An earlier release can unlist filler and leave the
+// listTagSQL returns the prefix that ties a checksum to its list. A build before 9cb72235 can unlist filler and leave the
 // checksum behind, and a later dead letter at such a position would not be subtracted.
 func listTagSQL(list string) string {
 	return `left(encode(sha256((` + list + ` - ` + unnumberedSQL + `)::text::bytea), 'hex'), 16) || ':'`

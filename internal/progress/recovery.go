@@ -35,8 +35,7 @@ func DescribeCause(cause RecoveryCause) string { return causeText[cause] }
 type Recovery struct {
 	Cause RecoveryCause `json:"cause"`
 	// Suspected means that rows of the table may have bypassed the stream.
-	Suspected  bool `json:"suspected,omitempty"`
-	RolledBack bool `json:"rolled_back,omitempty"`
+	Suspected bool `json:"suspected,omitempty"`
 }
 
 // CheckRecoverable returns an error of class Human if polling from a row's checkpoint might miss events.

@@ -185,7 +185,7 @@ func (a *audit) undeliveredWithID(id uint64) (events []*event) {
 type deadLetterForms struct {
 	encoded  uint32
 	readable uint32 // if the registry has rejected its schema
-	// readableKey is readable with an encoded value, as earlier releases wrote it for an envelope without topic.prefix.
+	// readableKey is readable with an encoded value, as builds up to 5bf8d808 wrote it for an envelope without topic.prefix.
 	readableKey uint32
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // Without topic.prefix, the name of an envelope begins with a dot. JSON records keep that name, but it is not valid in Avro,
-// so the registry gets it without the dot. Earlier releases registered the dotted name, and a registry that accepted it may
-// now accept no other. Only the registry can tell, so the name is chosen here. A value's encoding is the same under both.
+// so the registry gets it without the dot. Builds up to 5bf8d808 registered the dotted name, and a registry that accepted it
+// may now accept no other. Only the registry can tell, so the name is chosen here. A value's encoding is the same under both.
 
 // idRequest is side.obtain or side.lookUp.
 type idRequest func(ctx context.Context, subject, text string) (registration, error)

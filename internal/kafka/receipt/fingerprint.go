@@ -47,7 +47,7 @@ func NewHasher(clusterID, deadLetterTopic string) *Hasher {
 // what a stream has delivered.
 func (h *Hasher) Sum(e *Event) Fingerprint { return h.sum(e, e.hasContent()) }
 
-// sumEncoded ignores Origin.Content, as the receipts of earlier releases do.
+// sumEncoded ignores Origin.Content, as the receipts before format 4 do.
 func (h *Hasher) sumEncoded(e *Event) Fingerprint { return h.sum(e, false) }
 
 func (h *Hasher) sum(e *Event, byContent bool) Fingerprint {

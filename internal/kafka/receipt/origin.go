@@ -24,7 +24,7 @@ type Origin struct {
 
 func (o *Origin) hasContent() bool { return o.Content != Fingerprint{} }
 
-// unknownNumbering is in the receipts of earlier releases.
+// unknownNumbering is in the receipts before format 4.
 const unknownNumbering = 0
 
 // PolledPlace returns the Place of a polled row. Its Row identifies the numbering: the table, and

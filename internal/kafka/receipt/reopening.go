@@ -15,7 +15,7 @@ type Reopening struct {
 	polledToo bool   // otherwise only streamed events are sent again
 }
 
-// Reopenings are stored in a record of their own, which earlier releases ignore: a kind byte in
+// Reopenings are stored in a record of their own, since format 4: a kind byte in
 // place of the version, and for each the big-endian key and position, and a flag.
 const (
 	reopeningsKind = 'R'

@@ -57,7 +57,7 @@ func InferredUntil(row progress.Row) int64 {
 	switch {
 	case row.State.AckedAbove != nil:
 		return max(0, *row.State.AckedAbove)
-	case row.Mode == string(progress.Streams): // an earlier release keeps this checkpoint
+	case row.Mode == string(progress.Streams): // a checkpoint before format 4
 		return math.MaxInt64
 	}
 	return 0

@@ -217,7 +217,7 @@ func (s *Slot) labelRanges(e *Evidence, name string) {
 	}
 }
 
-// sameGround ignores spacing: the first release stored an extra blank for each absent part.
+// sameGround ignores spacing: a ledger of format 1 has an extra blank for each absent part.
 func sameGround(a, b string) bool { return slices.Equal(strings.Fields(a), strings.Fields(b)) }
 
 // begin takes the leaves in. On the very first evidence every range begins now, so that none of them needs a limit.
