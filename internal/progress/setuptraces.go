@@ -9,10 +9,11 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 )
 
-// MarkedBySetup reports whether -setup has prepared one of the tables that the relay tracks.
+// MarkedBySetup reports whether -setup or a migration has prepared one of the tables that the relay tracks.
+// The progress table must be migrated.
 func (s Store) MarkedBySetup(ctx context.Context, conn *pgx.Conn) (marked bool, _ error) {
 	err := conn.QueryRow(ctx, s.fill(`SELECT EXISTS (SELECT FROM $progress
-		WHERE name = $1 AND strpos(obj_description(outbox, 'pg_class'), $2) > 0)`), s.Relay, dbstate.Mark(s.Relay)).Scan(&marked)
+		WHERE name = $1 AND (state ? 'migration' OR strpos(obj_description(outbox, 'pg_class'), $2) > 0))`), s.Relay, dbstate.Mark(s.Relay)).Scan(&marked)
 	if err != nil {
 		return false, fmt.Errorf("read the comments of the tables in %s: %w", s.Table, err)
 	}

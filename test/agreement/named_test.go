@@ -343,14 +343,14 @@ func positionStates() []state {
 	return states
 }
 
-// migrate runs -print-ddl=migration as goose does: in one transaction, and split after each line that ends in a semicolon.
+// migrate runs -print-ddl=migration in one transaction.
 func migrate(w *world) {
 	sql, code := w.relayCommand("-print-ddl=migration")
 	if code != 0 {
 		w.t.Fatal(sql)
 	}
 	w.exec("BEGIN")
-	w.exec(strings.SplitAfter(sql, ";\n")...)
+	w.exec(sql[strings.Index(sql, "-- "):]) // without the notes on stderr
 	w.exec("COMMIT")
 	w.require(`SELECT EXISTS (SELECT FROM outbox_relay)`)
 }

@@ -2,6 +2,7 @@ package libraries_test
 
 import (
 	"database/sql"
+	"fmt"
 	"testing"
 	"testing/fstest"
 
@@ -14,17 +15,30 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
 )
 
-func migrateWithGoose(t *testing.T, db *sql.DB, script string) {
+// A migrationTool applies those of the scripts that a database has not run yet.
+type migrationTool func(t *testing.T, db *sql.DB, scripts ...string)
+
+var migrationTools = map[string]migrationTool{"goose": migrateWithGoose, "golang-migrate": migrateWithGolangMigrate}
+
+func migrationFiles(suffix, header string, scripts []string) fstest.MapFS {
+	files := fstest.MapFS{}
+	for i, script := range scripts {
+		files[fmt.Sprint(i+1, "_outbox", suffix)] = &fstest.MapFile{Data: []byte(header + script)}
+	}
+	return files
+}
+
+func migrateWithGoose(t *testing.T, db *sql.DB, scripts ...string) {
 	t.Helper()
-	provider, err := goose.NewProvider(goose.DialectPostgres, db, fstest.MapFS{"1_outbox.sql": {Data: []byte("-- +goose Up\n" + script)}})
+	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrationFiles(".sql", "-- +goose Up\n", scripts))
 	must(t, err)
 	_, err = provider.Up(t.Context())
 	must(t, err)
 }
 
-func migrateWithGolangMigrate(t *testing.T, db *sql.DB, script string) {
+func migrateWithGolangMigrate(t *testing.T, db *sql.DB, scripts ...string) {
 	t.Helper()
-	files, err := iofs.New(fstest.MapFS{"1_outbox.up.sql": {Data: []byte(script)}}, ".")
+	files, err := iofs.New(migrationFiles(".up.sql", "", scripts), ".")
 	must(t, err)
 	driver, err := migratepgx.WithInstance(db, &migratepgx.Config{})
 	must(t, err)
@@ -36,7 +50,7 @@ func migrateWithGolangMigrate(t *testing.T, db *sql.DB, script string) {
 
 func TestMigrationTools(t *testing.T) {
 	t.Parallel()
-	for name, apply := range map[string]func(*testing.T, *sql.DB, string){"goose": migrateWithGoose, "golang-migrate": migrateWithGolangMigrate} {
+	for name, apply := range migrationTools {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			database := pgtest.NewDB(t)

@@ -19,7 +19,7 @@ const (
 	createPublicationSQL = `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert')`
 
 	droppedPublicationAdvice = "no longer exists. Until that is repaired, each new event is lost if its writer deletes the row; " +
-		"run outbox-relay with the same options and -setup"
+		"apply a migration from -print-ddl=migration, or run outbox-relay with the same options and -setup"
 )
 
 // A slot can never decode the rows that were written while its publication did not exist.

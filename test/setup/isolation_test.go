@@ -67,21 +67,26 @@ func TestMigrationNeedsReadCommittedOnlyIfItReadsTheOutbox(t *testing.T) {
 	)
 	for name, test := range map[string]struct {
 		table, options string
-		readsOutbox    bool
+		joins          bool // only then does it read the outbox
 	}{
 		"no position":       {table: withoutPosition},
 		"no slot recovery":  {table: withPosition, options: " -slot.recover=false"},
-		"existing position": {table: withPosition, readsOutbox: true},
-		"slot recovery":     {table: withoutPosition, options: " -slot.recover", readsOutbox: true},
-		"polling":           {table: withoutPosition, options: " -mode polling", readsOutbox: true},
+		"existing position": {table: withPosition},
+		"slot recovery":     {table: withoutPosition, options: " -slot.recover"},
+		"polling":           {table: withoutPosition, options: " -mode polling"},
+		"further table":     {table: withoutPosition, options: " -mode polling", joins: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, test.table)
 			r.exec("ALTER DATABASE " + r.db.Name + " SET default_transaction_isolation = serializable")
 			command := r.command + test.options
+			if test.joins {
+				r.mustShell(command + " -table.include.list public.first -print-ddl=migration" + afterAQuery)
+				command += " -table.include.list public.first,public.outbox"
+			}
 			migrate := command + " -print-ddl=migration" + afterAQuery
-			if test.readsOutbox {
+			if test.joins {
 				if out, err := r.shell(migrate); err == nil || !strings.Contains(out, "SET TRANSACTION ISOLATION LEVEL must be called before any query") {
 					t.Fatalf("want the migration to fail at its SET TRANSACTION, got %v:\n%s", err, out)
 				}

@@ -12,7 +12,7 @@ func TestMigrationIsACompleteSetup(t *testing.T) {
 	r := newRig(t, "")
 	command := r.command + " -mode polling"
 	sql := outboxtest.MigrationSQL(t, map[string]string{"mode": "polling", "slot.name": r.db.Name, "database.user": r.db.Name})
-	if printed := r.mustShell(command + " -print-ddl=migration"); printed != sql || strings.Count(sql, "\n") > 40 {
+	if printed := r.mustShell(command + " -print-ddl=migration 2>/dev/null"); printed != sql || strings.Count(sql, "\n") > 40 {
 		t.Fatalf("want the same SQL of at most 40 lines, got:\n%s\nand:\n%s", printed, sql)
 	}
 	r.exec("BEGIN; " + sql + "COMMIT")

@@ -13,7 +13,7 @@ func TestBySetupAsksOnceAndKeepsOtherRepairs(t *testing.T) {
 		&Setup{Err: errors.New("no column"), Position: "p"},
 		SQLOrSetup(PreparesTable, errors.New("no grant"), "SELECT 1"),
 		manual))
-	const request = "no grant; run outbox-relay with the same options and -setup -table.field.position p"
+	const request = "no grant; apply a migration from -print-ddl=migration, or run outbox-relay with the same options and -setup -table.field.position p"
 	want := "context: no column\n" + request + "\n" + manual.Error()
 
 	got := BySetup(original)

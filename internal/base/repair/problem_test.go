@@ -44,7 +44,7 @@ func TestTextAndAdvice(t *testing.T) {
 		},
 		"setup": {
 			setup,
-			"it is broken; run outbox-relay with the same options and -setup -slot.recover -table.field.position 'my position'",
+			"it is broken; apply a migration from -print-ddl=migration, or run outbox-relay with the same options and -setup -slot.recover -table.field.position 'my position'",
 			repair.Advice{Cause: "it is broken", Setup: setup},
 		},
 		"text that only resembles a repair": {

@@ -4,7 +4,7 @@ package repair
 const ColumnHazard = "that breaks statements that expect the old columns, such as RETURNING *, COPY without a column list or NEW.* in a trigger, " +
 	"and logical replication subscribers of the table"
 
-// Setup is an error whose repair is -setup with the relay's options.
+// Setup is an error whose repair is -setup, or a migration, with the relay's options.
 type Setup struct {
 	Err error
 	// Position is the column that the setup must add, or "". It does so only with -mode polling or -slot.recover.
@@ -15,8 +15,9 @@ type Setup struct {
 	Replaces SetupStep
 }
 
+// Error names the migration first, because the options that both need end the message.
 func (s *Setup) Error() string {
-	text := s.Err.Error() + "; " + RunSetupWithSameOptions()
+	text := s.Err.Error() + "; " + ApplyMigration() + ", or " + RunSetupWithSameOptions()
 	if s.Position == "" {
 		return text
 	}

@@ -109,6 +109,11 @@ func RunSetupWithSameOptions() string {
 	return Either("run outbox-relay with the same options and -setup", "call outboxrelay.Setup with the same Config")
 }
 
+// ApplyMigration is the alternative to the setup, for a database that only a migration tool may change.
+func ApplyMigration() string {
+	return Either("apply a migration from -print-ddl=migration", "apply a migration (see docs/setup.md#migration-tools)")
+}
+
 // SetupURL names the administrator's connection string, which outboxrelay.Setup takes as an argument.
 // For a binary, it names the variable, because the flag would show the password in the process list.
 func SetupURL() string { return Either("OUTBOX_RELAY_SETUP_URL", "adminURL") }

@@ -17,8 +17,8 @@ func TestBothWordings(t *testing.T) {
 		{Sentinel(func() string { return Option("slot.name") }).Error, "-slot.name", "slot.name"},
 		{
 			func() string { return BySetup(SQLOrSetup(Publishes, cause, "SELECT 1")).Error() },
-			cause.Error() + "; run outbox-relay with the same options and -setup",
-			cause.Error() + "; call outboxrelay.Setup with the same Config",
+			cause.Error() + "; apply a migration from -print-ddl=migration, or run outbox-relay with the same options and -setup",
+			cause.Error() + "; apply a migration (see docs/setup.md#migration-tools), or call outboxrelay.Setup with the same Config",
 		},
 		{func() string { return Setting("mode", "polling") }, "-mode polling", "mode=polling"},
 		{func() string { return Setting("slot.create", "true") }, "-slot.create", "slot.create=true"},
@@ -34,8 +34,8 @@ func TestBothWordings(t *testing.T) {
 		},
 		{
 			(&Setup{Err: cause, Position: "p", Recover: true}).Error,
-			cause.Error() + "; run outbox-relay with the same options and -setup -slot.recover -table.field.position p",
-			cause.Error() + `; call outboxrelay.Setup with the same Config, adding "slot.recover": "true", "table.field.position": "p"`,
+			cause.Error() + "; apply a migration from -print-ddl=migration, or run outbox-relay with the same options and -setup -slot.recover -table.field.position p",
+			cause.Error() + `; apply a migration (see docs/setup.md#migration-tools), or call outboxrelay.Setup with the same Config, adding "slot.recover": "true", "table.field.position": "p"`,
 		},
 	} {
 		library = false

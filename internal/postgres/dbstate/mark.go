@@ -13,6 +13,8 @@ import (
 const (
 	MarkPrefix = "Relayed by outbox-relay with slot.name " // followed by the name and markSuffix
 	markSuffix = "."
+	// AnyNameMark is the line that follows the mark of a migration.
+	AnyNameMark = "Each environment may use another slot.name."
 )
 
 // Mark returns the line that says that a relay was set up for a table.
@@ -45,3 +47,8 @@ func (t *Table) MarkedBy() (relays []string) {
 
 // HasMark reports whether the relay was set up for the table, perhaps in another database. It needs Details.Access.
 func (t *Table) HasMark(relay string) bool { return slices.Contains(t.MarkedBy(), relay) }
+
+// MarkedByMigration reports whether a relay of any name may have been set up for the table. It needs Details.Access.
+func (t *Table) MarkedByMigration() bool {
+	return t.MarkedBy() != nil && strings.Contains(t.Access.Comment, AnyNameMark)
+}

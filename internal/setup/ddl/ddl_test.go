@@ -83,8 +83,8 @@ func TestForMigrationTools(t *testing.T) {
 	for statement, want := range map[string]string{
 		"SELECT 1":  "SELECT 1;",
 		"SELECT 1;": "SELECT 1;",
-		"DO $$\nBEGIN\n    -- it's a comment;\n    A; -- another\n    B;\nEND\n$$;": "DO $$\nBEGIN\n    A; B; END\n$$;",
-		"COMMENT ON TABLE \"a--b\" IS 'it''s;\n-- text'":                            "COMMENT ON TABLE \"a--b\" IS 'it''s;\n-- text';",
+		"SELECT\n1": "SELECT\n1;",
+		"DO $$\nBEGIN\n    A; -- a comment\nEND\n$$;": "-- +goose StatementBegin\nDO $$\nBEGIN\n    A; -- a comment\nEND\n$$;\n-- +goose StatementEnd",
 	} {
 		if got := ddl.ForMigrationTools(statement); got != want {
 			t.Errorf("%q: got %q, want %q", statement, got, want)

@@ -10,8 +10,8 @@ BEGIN
     ELSIF (SELECT sum(pg_relation_size(t)) FROM unnest(unindexed) t) <= pg_size_bytes('64 MB') THEN
         EXECUTE format('CREATE INDEX ON %s (%I)', outbox_name, $attribute);
     ELSE
-        RAISE $too_large 'column % of % has no valid index', $attribute, outbox_name USING HINT = 'Run: ' || (
+        RAISE EXCEPTION 'column % of % has no valid index', $attribute, outbox_name USING HINT = 'Run: ' || (
             SELECT string_agg(format('CREATE INDEX CONCURRENTLY ON %s (%I);', t, $attribute), ' ') FROM unnest(unindexed) t
-            WHERE pg_relation_filenode(t) IS NOT NULL) || ' Then run $next.';
+            WHERE pg_relation_filenode(t) IS NOT NULL) || ' Then run this script again.';
     END IF;
 END;

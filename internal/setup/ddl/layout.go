@@ -164,10 +164,15 @@ func (s *Setup) WithPosition(rel *schema.Relation) *schema.Relation {
 
 // SequenceName returns a quoted name for the sequence of a table's position: PostgreSQL's own choice, if that fits.
 func (s *Setup) SequenceName(table dbstate.Name) string {
-	name := table.Table + "_" + s.Position + "_seq"
+	return pgsession.Quote(table.Schema, s.derivedName(table, "_seq"))
+}
+
+// derivedName names an object that belongs to a table's position.
+func (s *Setup) derivedName(table dbstate.Name, kind string) string {
+	name := table.Table + "_" + s.Position + kind
 	if len(name) > MaxNameBytes {
-		suffix := fmt.Sprintf("_%08x_seq", crc32.ChecksumIEEE([]byte(name)))
+		suffix := fmt.Sprintf("_%08x%s", crc32.ChecksumIEEE([]byte(name)), kind)
 		name = strings.ToValidUTF8(name[:MaxNameBytes-len(suffix)], "") + suffix
 	}
-	return pgsession.Quote(table.Schema, name)
+	return name
 }

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
@@ -40,7 +39,8 @@ BEGIN
     FOR missing IN SELECT unnest(ARRAY[$tables]::regclass[])
         EXCEPT SELECT format('%I.%I', schemaname, tablename)::regclass FROM pg_publication_tables WHERE pubname = $publication
     LOOP
-        IF (SELECT bool_or(strpos(remark, $any_mark) > 0) AND NOT bool_or(strpos(remark, $own_mark) > 0)
+        IF (SELECT bool_or(strpos(remark, $any_mark) > 0)
+                AND NOT bool_or(strpos(remark, $own_mark) > 0)
             FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid, obj_description(prrelid, 'pg_class') remark
             WHERE pubname = $publication)
         THEN
@@ -75,56 +75,12 @@ func (s *Setup) CreateOrExtendPublication(p Publication) string {
 	).Replace(strings.Replace(extendPublicationSQL, "$keyless", guard, 1)))
 }
 
-// FirstStartSQL returns a condition for a migration: nothing shows that the relay ever had a slot for the existing outboxes.
-func (s *Setup) FirstStartSQL(existing []dbstate.Name) string {
-	sql := fmt.Sprintf("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = %s)", pgsession.Literal(s.Name))
-	if len(existing) == 0 {
-		return sql
-	}
-	var tables []string
-	for _, name := range existing {
-		tables = append(tables, pgsession.Literal(name.SQL()))
-	}
-	return fmt.Sprintf(`%s
-        AND NOT EXISTS (SELECT FROM pg_publication WHERE pubname = %s)
-        AND NOT EXISTS (SELECT FROM unnest(ARRAY[%s]::regclass[]) t WHERE strpos(obj_description(t, 'pg_class'), %s) > 0)`,
-		sql, pgsession.Literal(s.Publication), strings.Join(tables, ", "), pgsession.Literal(dbstate.Mark(s.Name)))
-}
-
-// ForMigrationTools ends a statement with a semicolon, and lets no other of its lines end with one. Tools such as
-// goose split a file there, even inside a DO block. It joins such a line with the next, and drops comment lines.
+// ForMigrationTools ends a statement with a semicolon. goose ends a statement at any line that ends with one, even
+// inside a DO block, so such a statement gets goose's markers, which are comments to other tools.
 func ForMigrationTools(statement string) string {
-	var out strings.Builder
-	var quote rune // that is open
-	joined := false
-	for line := range strings.Lines(strings.TrimSuffix(strings.TrimSpace(statement), ";")) {
-		if quote == 0 && strings.HasPrefix(strings.TrimSpace(line), "--") {
-			continue
-		}
-		if joined {
-			line = " " + strings.TrimLeft(line, " ")
-		}
-		line, quote = withoutComment(line, quote)
-		if joined = quote == 0 && strings.HasSuffix(line, ";\n"); joined {
-			line = strings.TrimSuffix(line, "\n")
-		}
-		out.WriteString(line)
+	statement = strings.TrimSuffix(strings.TrimSpace(statement), ";")
+	if strings.Contains(statement, ";") && strings.Contains(statement, "\n") {
+		return "-- +goose StatementBegin\n" + statement + ";\n-- +goose StatementEnd"
 	}
-	return out.String() + ";"
-}
-
-// withoutComment removes the comment at the end of a line, and returns the quote that is open after it.
-func withoutComment(line string, quote rune) (string, rune) {
-	for i, r := range line {
-		switch {
-		case r == quote:
-			quote = 0
-		case quote != 0:
-		case r == '\'' || r == '"':
-			quote = r
-		case strings.HasPrefix(line[i:], "--"):
-			return strings.TrimRight(line[:i], " ") + "\n", quote
-		}
-	}
-	return line, quote
+	return statement + ";"
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/internal/setup/ddl"
 	"github.com/outbox-relay/outbox-relay/replication"
 )
@@ -181,8 +182,25 @@ func (r *runner) notice(_ *pgconn.PgConn, notice *pgconn.Notice) {
 	}
 }
 
-func (r *runner) plan(ctx context.Context) (*Plan, error) {
+// inspect first gives the relay the unused rows of a migration, as its start would.
+func (r *runner) inspect(ctx context.Context) (*Facts, error) {
 	facts, err := Inspect(ctx, r.conn, r.config)
+	if err != nil || facts.unusedRows == "" {
+		return facts, err
+	}
+	taken, err := progress.StoreOf(r.config.progressConfig()).TakeOver(ctx, r.conn, facts.unusedRows)
+	if err != nil {
+		return nil, err
+	}
+	if taken {
+		r.result.Changed = true
+		r.report.Changed(Change{Kind: Track, Text: "take over the progress rows that a migration has written for slot.name " + facts.unusedRows})
+	}
+	return Inspect(ctx, r.conn, r.config)
+}
+
+func (r *runner) plan(ctx context.Context) (*Plan, error) {
+	facts, err := r.inspect(ctx)
 	if err != nil {
 		return nil, explain(err)
 	}

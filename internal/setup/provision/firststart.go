@@ -23,13 +23,19 @@ func (p *planner) isFirstStart() bool {
 		return p.slotRow == nil || p.slotRow.AwaitsFirstStart
 	case p.neverHadAnEvent():
 		return true
-	case slices.ContainsFunc(p.outboxes, func(t *table) bool { return t.HasMark(p.Script.Name) }):
+	case slices.ContainsFunc(p.outboxes, p.wasRelayed):
 		return false
 	case p.publication == nil:
 		return true
 	}
 	_, hadSlot := p.publication.Slot()
 	return !hadSlot && len(p.outboxes) == 0 && len(p.wanted) > 0
+}
+
+// wasRelayed reports that an outbox has a mark which may be this relay's. A migration's mark may be that of any relay,
+// so it counts where no progress table says whose it is, as after a restore of the outbox alone.
+func (p *planner) wasRelayed(t *table) bool {
+	return t.HasMark(p.Script.Name) || (t.MarkedByMigration() && p.noRelayHasRows)
 }
 
 // neverHadAnEvent recognizes a database that was built from a dump of the schema. Beside a publication, it requires the
@@ -42,10 +48,12 @@ func (p *planner) neverHadAnEvent() bool {
 // firstStartSQL is the decision as a condition. A migration makes it when it runs.
 func (p *planner) firstStartSQL() string {
 	switch {
+	case p.offline && slices.ContainsFunc(p.outboxes, func(t *table) bool { return p.wasRelayed(t) && !t.HasMark(p.Script.Name) }):
+		return ddl.Never
 	case p.offline:
-		var existing []dbstate.Name
+		var existing []dbstate.Relation
 		for _, t := range p.outboxes {
-			existing = append(existing, t.Name)
+			existing = append(existing, t.Relation)
 		}
 		return p.Script.FirstStartSQL(existing)
 	case p.first:
@@ -56,7 +64,7 @@ func (p *planner) firstStartSQL() string {
 
 // lostItsProgress reports a polled outbox that was relayed before, as in the database that a dump came from.
 func (p *planner) lostItsProgress(t *table) bool {
-	return !p.streams() && !p.hasProgress() && p.slot.State == dbstate.SlotMissing && t.hasPosition() && !t.neverUsed && t.HasMark(p.Script.Name)
+	return !p.streams() && !p.hasProgress() && p.slot.State == dbstate.SlotMissing && t.hasPosition() && !t.neverUsed && p.wasRelayed(t)
 }
 
 // mark leaves the trace that survives a dump of the outbox alone.
@@ -65,6 +73,9 @@ func (p *planner) mark(step *Step, t *table) {
 		return
 	}
 	comment := dbstate.Mark(p.Script.Name)
+	if p.offline {
+		comment += "\n" + dbstate.AnyNameMark
+	}
 	if t.Access.Comment != "" {
 		comment = t.Access.Comment + "\n" + comment
 	}
