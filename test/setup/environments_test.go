@@ -267,3 +267,27 @@ func TestMigrationCreatesTheSlotForWritersThatDelete(t *testing.T) {
 		})
 	}
 }
+
+func TestMigrationDoesNotQueueWritersBehindAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, connectorsOutbox)
+	if _, err := r.db.Connect(t).Exec(t.Context(), "BEGIN; "+writeSQL("outbox", 1, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := r.shell(r.command + " -slot.recover -print-ddl=migration" + toPSQL + " -1 -f -"); !strings.Contains(out, "lock timeout") {
+		t.Errorf("want a lock timeout, got %v:\n%s", err, out)
+	}
+}
+
+func TestIndexMigrationCompletesALargePartitionedOutbox(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, `CREATE TABLE outbox (`+paddedColumns+`) PARTITION BY LIST (aggregateid);
+		CREATE TABLE outbox_rest PARTITION OF outbox DEFAULT`+onePerPage+`; INSERT INTO outbox (payload) SELECT generate_series(1, 8300)`)
+	r.command += " -mode polling" + leaveExistingRows
+	r.migrate("")
+	r.requireRefusal("", 2, "no valid index")
+	r.mustShell(r.command + " -print-ddl=index" + toPSQL)
+	r.start(r.command)
+	r.insert("outbox", 1, 1)
+	r.awaitEvents(1, 1)
+}

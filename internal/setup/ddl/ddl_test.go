@@ -107,7 +107,7 @@ func TestScriptsBoundEachWaitForALock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, sql := range append(statements, s.Track(outbox, ddl.Start{FirstIf: ddl.Never}), s.IndexIfSmall(outbox)) {
+		for _, sql := range append(statements, s.Track(outbox, ddl.Start{FirstIf: ddl.Never}), s.IndexParent(outbox)) {
 			before, _, _ := strings.Cut(sql, "SET LOCAL lock_timeout = '2s'")
 			for _, locks := range []string{"ALTER TABLE", "LOCK TABLE", "CREATE INDEX ON"} {
 				if strings.Contains(before, locks) {
