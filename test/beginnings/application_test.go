@@ -68,6 +68,7 @@ func (r *round) write(writes beginnings.Writes) {
 func (r *round) commit(table beginnings.Table, transactions []transaction) {
 	published, slot := r.database.published(table), r.slotHasExisted()
 	var script strings.Builder
+	first := len(r.ledger.events)
 	for _, tx := range transactions {
 		e := r.newEvent(table, tx)
 		e.inSlot = published && slot
@@ -79,7 +80,16 @@ func (r *round) commit(table beginnings.Table, transactions []transaction) {
 		script.WriteString(beginSQL(e, tx) + ending)
 	}
 	r.database.exec(script.String())
+	r.noteCommitted(table, r.ledger.events[first:]...)
 	r.note("wrote events up to %d in %s; published: %t, slot: %t", len(r.ledger.events), table, published, slot)
+}
+
+// noteCommitted looks at the slot after a commit, when it shows whether the slot can have the events at all.
+func (r *round) noteCommitted(table beginnings.Table, events ...*event) {
+	possible := r.database.published(table) && (r.ledger.sawSlot || r.database.slot().begun)
+	for _, e := range events {
+		e.mayBeInSlot = e.inSlot || possible
+	}
 }
 
 // slotHasExisted stays true if a relay drops its slot, which must not lose an event either.
@@ -145,6 +155,7 @@ func (r *round) endOldest(action beginnings.Action) {
 		if e := oldest.event; e != nil {
 			e.inSlot = e.inSlot && slot
 			r.ledger.commit(e)
+			r.noteCommitted(e.table, e)
 			r.note("committed event %d; slot: %t", e.number, slot)
 		}
 	} else {

@@ -31,6 +31,10 @@ type event struct {
 	inSlot    bool // its table was published when it was written, and a slot existed before it committed
 	tracked   bool // it was written after its table's setup for polling or slot recovery, which promise every later row
 
+	// mayBeInSlot also covers the events of which only PostgreSQL's timing decides: it may decode a row that was inserted
+	// before its table's publication, or that committed before a new slot was listed as complete.
+	mayBeInSlot bool
+
 	copies int  // how many snapshots may have read its row
 	polled bool // a first start may have polled it before the change to the stream
 	pruned bool
@@ -198,7 +202,7 @@ func (l *ledger) mayBeLate(e *event) bool { return e.recovered && !l.mustArrive(
 // read a row that the slot also holds. The events behind a withheld one are replayed. And after an event that the stream
 // cannot match with a row, or that is late, the relay repeats that key's later events.
 func (l *ledger) mayRepeat(e *event, ofItsKey []*event) bool {
-	if e.copies > 1 || (e.copies == 1 && e.inSlot) || e.replayed {
+	if e.copies > 1 || (e.copies == 1 && e.mayBeInSlot) || e.replayed {
 		return true
 	}
 	return slices.ContainsFunc(ofItsKey, func(other *event) bool {

@@ -22,7 +22,7 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		deleted     = event{committed: true, inSlot: true, deleted: true}
 		deletedSoon = event{committed: true, deleted: true}
 		rolledBack  = event{inSlot: true}
-		copied      = event{committed: true, inSlot: true, copies: 1}
+		copied      = event{committed: true, inSlot: true, mayBeInSlot: true, copies: 1}
 		onlyCopied  = event{committed: true, copies: 1}
 	)
 	for name, c := range map[string]struct {
