@@ -44,6 +44,24 @@ func (s Store) CountOpen(ctx context.Context, conn *pgx.Conn, set OpenSet) (coun
 	return count, nil
 }
 
+// maxIDLength bounds the characters of an id that OpenIDs returns.
+const maxIDLength = 64
+
+// OpenIDs returns the ids of up to limit of a set's oldest rows. It leaves out position 0, where it cannot tell the dead letters.
+func (s Store) OpenIDs(ctx context.Context, conn *pgx.Conn, set OpenSet, idColumn string, limit int) (ids []string, _ error) {
+	sql := fmt.Sprintf(`SELECT ARRAY(SELECT CASE WHEN length(id) > %[5]d THEN left(id, %[5]d) || '…' ELSE id END
+		FROM unnest($1::text::int8multirange - %[4]s) listed(r), LATERAL (SELECT o.%[3]s::text FROM %[1]s o
+			WHERE o.%[2]s >= lower(listed.r) AND o.%[2]s < upper(listed.r) ORDER BY o.%[2]s LIMIT $2) found(id) WHERE id IS NOT NULL LIMIT $2)`,
+		set.TableSQL, pgsession.Quote(s.Position), pgsession.Quote(idColumn), unnumberedSQL, maxIDLength)
+	err := pinnedsql.Within(ctx, conn, countLockTimeout, func(ctx context.Context) error {
+		return conn.QueryRow(ctx, sql, set.Positions, limit).Scan(&ids)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look up the ids of the open dead letters of %s: %w", set.TableSQL, err)
+	}
+	return ids, nil
+}
+
 // ForgetDeleted removes OpenCount.Deleted from a table's progress row. Such ranges would otherwise accumulate until
 // new ones must be joined, and would mark other rows after a reset of the sequence.
 //

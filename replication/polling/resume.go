@@ -25,7 +25,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 		}
 	}
 	o.Fresh, o.snapshotted, o.begun = row.Fresh, row.State.Snapshotted, !row.Fresh
-	o.acked, o.ages.sightings = row.Clone(), row.State.Backlog
+	o.acked, o.ages.sightings = row.Clone(), s.standbyAges.after(row)
 	o.durable = row.State.Durable
 	o.durable.FirstStart = s.handover.firstStart
 	o.durable.Predating = 0 // polling reads those rows first

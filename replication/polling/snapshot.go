@@ -37,12 +37,11 @@ func (s *Source) older(ctx, stop context.Context, o *outbox, h replication.Handl
 	return s.note(entry{of: o, kind: snapshotted}, h)
 }
 
-// snapshotAcknowledged has the end of the snapshot recorded without delay.
+// snapshotAcknowledged has it recorded without delay that the older rows are sent.
 func (o *outbox) snapshotAcknowledged() {
 	o.begun = true
 	if o.snapshotted {
 		o.stored.Urgent = true
-		o.log.Info().Msg("snapshot complete: all of its events are acknowledged")
 	}
 }
 

@@ -44,6 +44,7 @@ func (s *Source) admit(ctx context.Context, tables []*eligibility.Table, rows ma
 	for i, t := range tables {
 		o := &outbox{Table: *t, log: s.cfg.Log.With().Stringer("table", t).Logger(), stored: progress.NewStoredRow(rows[t.OID])}
 		o.unresumed, o.read = rows[t.OID], rows[t.OID].Clone()
+		o.purpose = s.purposeOf(rows[t.OID])
 		o.changes.writes, o.changes.catalog = entries[t.OID].Writes, entries[t.OID].Catalog
 		for _, hazard := range t.Hazards() {
 			o.log.Warn().Err(hazard).Msg("the outbox can lose events before they are polled")
@@ -70,6 +71,7 @@ func (s *Source) admit(ctx context.Context, tables []*eligibility.Table, rows ma
 	}
 	s.heard()
 	s.handover.restart()
+	s.followPurpose()
 	return nil
 }
 
