@@ -101,14 +101,14 @@ func status(tell func(*http.Request) any) http.HandlerFunc {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(body.Bytes()) // a client that went away is not our concern
+		WriteBody(w, r, body.Bytes())
 	}
 }
 
 func text(w http.ResponseWriter, code int, body string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(code)
-	_, _ = w.Write([]byte(body)) // as above
+	_, _ = w.Write([]byte(body)) // a client that went away is not our concern
 }
 
 // uncached keeps proxies and browsers from showing an old state, and from guessing a type.

@@ -48,16 +48,19 @@ func New(config web.Config, reg *prometheus.Registry) *Server {
 		config.Profiles = profiles()
 	}
 	log := slog.New(zerolog.NewSlogHandler(config.Log))
-	return &Server{config: config, log: log, http: &http.Server{
+	idle := new(resting)
+	s := &Server{config: config, log: log, http: &http.Server{
 		Handler:           web.Routes(config, reg),
 		ReadHeaderTimeout: readTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderSize,
-		ConnState:         new(resting).changed,
+		ConnState:         idle.changed,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // what a client did wrong is not worth more
 	}}
+	s.http.RegisterOnShutdown(idle.closeAll)
+	return s
 }
 
 // Listen opens the address. It is separate from Run so that a daemon finds out before it starts its work that the
@@ -185,6 +188,15 @@ func (r *resting) changed(c net.Conn, state http.ConnState) {
 	}
 	delete(r.since, oldest)
 	_ = oldest.Close() // it was let go, whatever comes of that
+}
+
+// closeAll keeps a connection that a browser has opened in advance from delaying the exit: Shutdown would wait for its request.
+func (r *resting) closeAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c := range r.since {
+		_ = c.Close() // the server is ending
+	}
 }
 
 func profiles() http.Handler {

@@ -219,3 +219,36 @@ func TestRestingConnections(t *testing.T) {
 		}
 	}
 }
+
+// A browser opens connections before it needs them. Shutdown would wait for their requests.
+func TestStopClosesAConnectionWithoutARequest(t *testing.T) {
+	t.Parallel()
+	asked, release := make(chan struct{}), make(chan struct{})
+	hold := func() error {
+		close(asked)
+		<-release
+		return nil
+	}
+	s := webserver.New(web.Config{ListenAddress: "127.0.0.1:0", Ready: hold}, prometheus.NewRegistry())
+	if err := s.Listen(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	done, code := make(chan error, 1), make(chan int, 1)
+	go func() { done <- s.Run(ctx) }()
+	unused, err := new(net.Dialer).DialContext(ctx, "tcp", s.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unused.Close()
+	go func() { code <- get(t, nil, "http://"+s.Addr()+"/readyz", "", "") }()
+	<-asked
+	cancel()
+	// The held request is answered only if that connection ends before the drain timeout closes both.
+	_, _ = unused.Read(make([]byte, 1))
+	close(release)
+	if got, err := <-code, <-done; got != http.StatusOK || err != nil {
+		t.Errorf("answer %d; %v", got, err)
+	}
+}
