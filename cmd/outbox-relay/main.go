@@ -49,9 +49,6 @@ func serve(ctx context.Context, p daemon.Process, s *settings.Settings) error {
 	}
 	settings.TellExposed(host.Log, s.Set.Effective())
 
-	run := func(ctx context.Context) error {
-		defer built.Linger()
-		return daemon.Reported(built.Run(ctx))
-	}
+	run := func(ctx context.Context) error { return daemon.Reported(built.Run(ctx)) }
 	return server.Together(ctx, p.Env, run, daemon.FitProcessors)
 }

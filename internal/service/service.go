@@ -137,9 +137,6 @@ func (s *Service) logStart() {
 // Ready returns nil while events would flow.
 func (s *Service) Ready() error { return s.relay.Ready() }
 
-// Linger gives a browser that shows the status page the time to fetch the final state.
-func (s *Service) Linger() { s.page.Linger() }
-
 // Web returns the configuration of the HTTP endpoint, with its routes.
 func (s *Service) Web() web.Config {
 	config := s.settings.Web

@@ -47,13 +47,29 @@
   for (const e of usable) {
     if (e.tabIndex > 0) say(e, "it is out of the order of the tab key");
     const box = e.getBoundingClientRect();
-    if (!e.closest("nav, p") && e.matches("a, button, summary") && box.height < 18) say(e, `it is only ${box.height} high`);
+    if (!e.closest("p") && box.height < (e.matches("a") && e.closest("nav, dl") ? 24 : 18) && e.matches("a, button, summary")) say(e, `it is only ${box.height} high`);
   }
 
   // 1.4.10: no scrolling to the side, but for tables.
   if (document.documentElement.scrollWidth > document.documentElement.clientWidth) {
     problems.push(`the page is ${document.documentElement.scrollWidth} wide in a window of ${document.documentElement.clientWidth}`);
   }
+
+  // A figure that is partly out of view, or continues on the next line, reads as another number.
+  const clippers = (e) => (e ? [...(getComputedStyle(e).overflowX === "visible" ? [] : [e]), ...clippers(e.parentElement)] : []);
+  for (const e of all.filter((e) => !hidden(e) && !e.closest("script, style, thead, pre, .id, .more, .topic, .route, #options, #advice"))) {
+    for (const text of [...e.childNodes].filter((n) => n.nodeType === Node.TEXT_NODE)) {
+      for (const figure of text.data.matchAll(/(?<![\w.])\d([\d,.:]*\d)?(?!\w)/g)) {
+        const range = new Range();
+        range.setStart(text, figure.index);
+        range.setEnd(text, figure.index + figure[0].length);
+        const box = range.getBoundingClientRect(), around = [...clippers(e), e.closest(".tiles > div, .card") ?? document.documentElement];
+        if (range.getClientRects().length > 1) say(e, `it breaks inside ${figure[0]}`);
+        else if (around.some((outer) => box.right > outer.getBoundingClientRect().right + 0.5)) say(e, `${figure[0]} is clipped`);
+      }
+    }
+  }
+  for (const e of all.filter((e) => e.matches(".scroll") && !hidden(e) && e.scrollWidth > e.clientWidth)) say(e, `a column of "${name(e)}" is out of view`);
 
   // A label that breaks inside a word is hard to read. A hyphen is a proper place to break.
   for (const e of all.filter((e) => e.matches("th, dt, summary, label, h1, h2, #via") && !hidden(e))) {

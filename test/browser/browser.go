@@ -198,7 +198,7 @@ type Look struct {
 var (
 	Light  = Look{Width: 1200, Height: 800}
 	Dark   = Look{Width: 1200, Height: 800, Dark: true}
-	Mobile = Look{Width: 390, Height: 844}
+	Mobile = Look{Width: 360, Height: 780}
 )
 
 // Set changes how the page is looked at.

@@ -85,7 +85,6 @@ func TestPostgreSQLFreezesAndGoesDown(t *testing.T) {
 	tab.Await(t, `document.body.dataset.tone === "good"`)
 }
 
-// The page has no case for this problem, and must show its text and repair all the same.
 func TestProblemThatKeepsASessionFromStarting(t *testing.T) {
 	tab := browser.Open(t)
 	d := deployment.Recommended(t, deployment.Config{FakeKafka: true})
@@ -94,7 +93,7 @@ func TestProblemThatKeepsASessionFromStarting(t *testing.T) {
 	watch(t, tab, relay)
 	d.Exec(`ALTER SYSTEM SET synchronous_standby_names = '*'`)
 	d.Exec(`SELECT pg_reload_conf()`)
-	awaitState(t, tab, "Cannot start streaming.")
+	awaitState(t, tab, "Waiting for a setting to change.")
 	requireProbe(t, tab, relay, "/readyz", "synchronous_standby_names")
 }
 
@@ -112,6 +111,8 @@ func TestOpenDeadLetterAfterARestart(t *testing.T) {
 	watch(t, tab, d.Relay())
 	awaitState(t, tab, "Streaming, with 1 open dead letter.")
 	tab.AwaitText(t, "#advice", "the dead-letter topic "+topic)
+	tab.AwaitText(t, "#advice", "Its id is "+deployment.Query[string](d, `SELECT id::text FROM outbox`))
+	tab.AwaitText(t, "#advice", "To discard an event")
 }
 
 func TestSchemaRegistryOutage(t *testing.T) {
@@ -160,7 +161,7 @@ func TestLostSlotIsRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.DropSlot()
-	awaitState(t, tab, "Recovering.")
+	awaitState(t, tab, "Recovering the slot.")
 	if _, err := blocker.Exec(d.Context(), `COMMIT`); err != nil {
 		t.Fatal(err)
 	}

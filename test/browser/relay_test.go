@@ -12,7 +12,6 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/kafkatest"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgserver"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
-	"github.com/outbox-relay/outbox-relay/test/harness/printed"
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 	"github.com/outbox-relay/outbox-relay/test/harness/proctest"
 	"github.com/outbox-relay/outbox-relay/test/harness/wait"
@@ -57,27 +56,10 @@ func TestWatchingARelay(t *testing.T) {
 	}
 
 	loseSlot(t, db)
-	tab.Await(t, `document.querySelector("#title").textContent === "The slot is lost." && document.querySelector("#detail").textContent.includes("exit code 3")`)
-	audit(t, tab, "slot lost")
-	requireWholeProcedure(t, tab)
 	p.MustEnd(t, 3)
-	tab.Await(t, `document.querySelector("#title").textContent === "The slot is lost."`)
-}
-
-// requireWholeProcedure requires that the page shows the steps line by line, and hides none behind a scroll bar.
-func requireWholeProcedure(t *testing.T, tab *browser.Tab) {
-	t.Helper()
-	const reason = `document.querySelector("#reason")`
-	for _, look := range []browser.Look{browser.Mobile, browser.Light} {
-		tab.Set(t, look)
-		if browser.Eval[bool](t, tab, reason+".scrollHeight > "+reason+".clientHeight") {
-			t.Errorf("some steps are hidden at a width of %d", look.Width)
-		}
-	}
-	shown := browser.Eval[string](t, tab, reason+".innerText")
-	if options := printed.Commands(t, shown, printed.StartOptions); options != "-snapshot.mode when_needed" {
-		t.Errorf("the options are %q in:\n%s", options, shown)
-	}
+	tab.AwaitText(t, "#title", "The relay is not responding.")
+	tab.AwaitText(t, "#advice", "its log says which")
+	audit(t, tab, "slot lost")
 }
 
 func audit(t *testing.T, tab *browser.Tab, state string) {

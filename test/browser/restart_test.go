@@ -2,11 +2,14 @@ package browser_test
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/outbox-relay/outbox-relay/test/browser"
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
 	"github.com/outbox-relay/outbox-relay/test/harness/freeport"
+	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 // One page stays open while four processes serve its address.
@@ -33,8 +36,13 @@ func TestPageFollowsAStopARestartAKillAndATakeover(t *testing.T) {
 	awaitState(t, tab, "Streaming.")
 	deliver(20)
 
-	relay.Stop(t)
-	awaitState(t, tab, "Stopped.")
+	// The port is free once the relay has logged its end, although a page is open.
+	relay.Send(t, syscall.SIGTERM)
+	relay.Await(t, 0, "stopped, everything relayed is confirmed")
+	stoppedAt := time.Now()
+	relay.MustEnd(t, 0)
+	timed.AtMost(t, "exiting while a page is open", time.Since(stoppedAt), time.Second)
+	awaitState(t, tab, "The relay is not responding.")
 	tab.AwaitText(t, "#stale-note", "The figures below are from")
 
 	relay = d.Relay(address, "-ready.max-age=52s")

@@ -20,12 +20,21 @@ import (
 // Interval leaves Prometheus enough time to resolve the alert within a minute of a redrive.
 const Interval = 10 * time.Second
 
+const (
+	// followIntervals is after how many intervals a standby looks for the leader's first dead letter.
+	followIntervals = 3
+	maxIDs          = 5
+)
+
 // Config configures a Watcher.
 type Config struct {
-	Dial     pgsession.Dialer
-	Store    progress.Store
-	Tracker  *progress.DeadLetters // that of Store
-	Leads    func() bool           // only the leader changes the progress rows
+	Dial    pgsession.Dialer
+	Store   progress.Store
+	Tracker *progress.DeadLetters // that of Store
+	Leads   func() bool           // only the leader changes the progress rows
+	// Follows reports that another relay leads, and may open dead letters. It may be nil.
+	Follows  func() bool
+	IDColumn string // "" for no ids
 	Interval time.Duration
 	Log      zerolog.Logger
 }
@@ -35,6 +44,7 @@ type Watcher struct {
 	cfg    Config
 	tables map[uint32]progress.OpenCount // the last counts, which belong to Run
 	open   atomic.Pointer[int64]
+	ids    atomic.Pointer[[]string]
 }
 
 // New returns a Watcher. It does not connect.
@@ -48,15 +58,35 @@ func (w *Watcher) Open() *int64 {
 	return w.open.Load()
 }
 
+// IDs returns the ids of a few open dead letters. It is safe for concurrent use.
+func (w *Watcher) IDs() []string {
+	if ids := w.ids.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
+
 // Run counts until ctx is done. A failure keeps the last value, so that an outage does not resolve the alert.
 func (w *Watcher) Run(ctx context.Context) {
 	for {
 		select {
 		case <-w.cfg.Tracker.Listed():
 			w.countWhileListed(ctx)
+		case <-time.After(followIntervals * w.cfg.Interval):
+			w.followLeader(ctx)
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// followLeader reads the progress rows, which tells the Tracker whether they list dead letters.
+func (w *Watcher) followLeader(ctx context.Context) {
+	if w.cfg.Follows == nil || !w.cfg.Follows() {
+		return
+	}
+	if _, err := pgsession.Query(ctx, w.cfg.Dial, pgsession.DefaultTimeout, w.cfg.Store.Summarize); err != nil {
+		w.cfg.Log.Debug().Err(err).Msg("cannot look for the leader's dead letters") // a standby reports a lost connection itself
 	}
 }
 
@@ -86,15 +116,29 @@ func (w *Watcher) count(ctx context.Context, conn *pgx.Conn) error {
 	tables := make(map[uint32]progress.OpenCount, len(sets))
 	var open int64
 	var errs []error
+	var ids []string
 	for _, set := range sets {
 		count, err := w.countTable(ctx, conn, set)
 		tables[set.OID] = count
 		open += count.Rows
 		errs = append(errs, err)
+		if err == nil && len(ids) < maxIDs && w.cfg.IDColumn != "" {
+			ids = append(ids, w.identify(ctx, conn, set, maxIDs-len(ids))...)
+		}
 	}
+	w.ids.Store(&ids)
 	w.tables = tables
 	w.open.Store(&open)
 	return errors.Join(errs...)
+}
+
+// identify returns no ids after a failure, which must not put the count in doubt.
+func (w *Watcher) identify(ctx context.Context, conn *pgx.Conn, set progress.OpenSet, limit int) []string {
+	ids, err := w.cfg.Store.OpenIDs(ctx, conn, set, w.cfg.IDColumn, limit)
+	if err != nil {
+		w.cfg.Log.Debug().Err(err).Msg("cannot identify the open dead letters")
+	}
+	return ids
 }
 
 func (w *Watcher) readSets(ctx context.Context, conn *pgx.Conn) (sets []progress.OpenSet, _ error) {

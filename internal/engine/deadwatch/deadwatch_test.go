@@ -3,6 +3,8 @@ package deadwatch
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,8 +12,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/goleak"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/test/harness/pgtest"
+	"github.com/outbox-relay/outbox-relay/test/harness/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.WithShared(m)) }
@@ -128,5 +132,20 @@ func TestIdleWatcherNeverConnects(t *testing.T) {
 			return nil, context.Canceled
 		}
 		New(Config{Dial: dial, Tracker: progress.NewDeadLetters(), Interval: Interval}).Run(ctx)
+	})
+}
+
+func TestStandbyFindsAndIdentifiesTheLeadersDeadLetters(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.db.Exec(t, `DELETE FROM outbox_relay WHERE outbox = 'tenant'::regclass`)
+	r.cfg.Dial = func(ctx context.Context) (*pgx.Conn, error) { return pgx.Connect(ctx, r.db.DSN) }
+	r.leads, r.cfg.Follows, r.cfg.IDColumn = false, func() bool { return true }, "position"
+	defer background.Start(t.Context(), r.Run)()
+	wait.Until(t, time.Minute, "the dead letters are identified", func(context.Context) error {
+		if ids := r.IDs(); !slices.Equal(ids, []string{"2", "3", "7"}) {
+			return fmt.Errorf("the ids are %q", ids)
+		}
+		return nil
 	})
 }

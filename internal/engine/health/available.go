@@ -10,7 +10,7 @@ var ErrKafkaUnchecked = errors.New("the connection to Kafka has not been checked
 func (s *Status) availabilityProblem() string {
 	const cannotTakeOver = "standby cannot take over: "
 	switch {
-	case s.Ready, s.NotReady == s.Behind: // no other relay would receive the WAL sooner
+	case s.Ready, s.OnlyProblemIs(s.Behind): // no other relay would receive the WAL sooner
 		return ""
 	case s.State != PhaseWaitingForSlot:
 		return s.NotReady

@@ -17,6 +17,8 @@ type DeadLetters struct {
 	LastReason string    `json:"last_reason,omitempty"`
 	// Open counts the dead letters that were neither resent nor deleted. It is nil if this relay cannot know.
 	Open *int64 `json:"open,omitempty"`
+	// OpenIDs identifies the oldest few of those.
+	OpenIDs []string `json:"open_ids,omitempty"`
 	// LastUntrackedAt is the time of the last dead letter that Open cannot count, because it has no row with a position.
 	LastUntrackedAt time.Time `json:"-"`
 }

@@ -48,6 +48,8 @@ type labelSet struct {
 	mu     sync.Mutex
 	topics map[string]*topicSeries
 	types  map[string]string // the topic label of each aggregate type
+	// unacknowledgedSince has the topics beyond the limit whose events wait, and when that was first seen.
+	unacknowledgedSince map[string]time.Time
 }
 
 func validLabel(value string) bool {
@@ -97,8 +99,13 @@ func (l *labelSet) summarize(groups map[queue.Group]queue.Waiting) (map[string]T
 		labels := queue.Group{Topic: topic, AggregateType: aggregateType}
 		byLabels[labels], byTopic[topic] = byLabels[labels].Plus(waiting), byTopic[topic].Plus(waiting)
 	}
+	unlabeled := make(map[string]queue.Waiting)
 	for group, waiting := range groups {
-		add(l.topic(group.Topic).label, cmp.Or(group.AggregateType, otherLabel), waiting)
+		label := l.topic(group.Topic).label
+		add(label, cmp.Or(group.AggregateType, otherLabel), waiting)
+		if label != group.Topic && schema.CheckTopicName(group.Topic) == nil {
+			unlabeled[group.Topic] = unlabeled[group.Topic].Plus(waiting)
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,5 +123,6 @@ func (l *labelSet) summarize(groups map[queue.Group]queue.Waiting) (map[string]T
 		}
 		topics[topic] = Topic{Events: series.events.Load(), Waiting: waiting.Records, Oldest: waiting.Oldest, LastAck: series.lastAckTime()}
 	}
+	l.separateStalled(topics, unlabeled, time.Now())
 	return topics, byLabels
 }

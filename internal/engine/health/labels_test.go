@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,4 +49,19 @@ func TestIdleAggregateTypesAreExportedAsZero(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
+}
+
+func TestStalledTopicBeyondTheLimitHasItsOwnEntry(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMetrics(prometheus.NewRegistry(), "s", 1)
+		m.Acked("first", 1, 10)
+		waiting := map[queue.Group]queue.Waiting{{Topic: "missing"}: {Records: 3}, {Topic: "draining"}: {Records: 4}}
+		m.labels.summarize(waiting)
+		<-time.After(retryGrace + time.Second)
+		m.Acked("draining", 1, 10)
+		if topics, _ := m.labels.summarize(waiting); len(topics) != 3 || topics["missing"].Waiting != 3 || topics[otherLabel].Waiting != 4 {
+			t.Errorf("the topics are %v", topics)
+		}
+	})
 }

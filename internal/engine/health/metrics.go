@@ -116,6 +116,9 @@ func (m *Metrics) delays() Delays {
 // Acked implements kafka.Observer.
 func (m *Metrics) Acked(topic string, records, bytes int) {
 	series := m.labels.topic(topic)
+	if series.label != topic {
+		m.labels.unlabeledAcked(topic)
+	}
 	series.events.Add(uint64(records))
 	series.lastAck.Store(time.Now().UnixMicro())
 	series.acked.Add(float64(records))

@@ -148,9 +148,10 @@ type Components struct {
 	Kafka    kafka.Status
 	Registry *registry.Status // nil without a schema registry
 
-	StandbyKafka    error // why a standby cannot connect to Kafka, or nil
-	ExactlyOnce     bool
-	OpenDeadLetters *int64 // nil if unknown
+	StandbyKafka      error // why a standby cannot connect to Kafka, or nil
+	ExactlyOnce       bool
+	OpenDeadLetters   *int64 // nil if unknown
+	OpenDeadLetterIDs []string
 }
 
 // Status returns the current state without blocking.
@@ -184,7 +185,7 @@ func (m *Monitor) Status(c Components) Status {
 	}
 	s.StandbyKafka = c.StandbyKafka
 	s.ExactlyOnce, s.DeadLetters = c.ExactlyOnce, m.dead.read()
-	s.DeadLetters.Open = reportedOpen(&s, c.OpenDeadLetters)
+	s.DeadLetters.Open, s.DeadLetters.OpenIDs = reportedOpen(&s, c.OpenDeadLetters), c.OpenDeadLetterIDs
 	s.Topics, s.waiting = m.metrics.labels.summarize(stats.Groups)
 	if c.Paused != nil {
 		s.HeldBack = c.Paused.Error()

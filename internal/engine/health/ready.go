@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
@@ -20,6 +21,9 @@ const (
 // Evaluate returns s with its verdicts filled in, including those in its map of topics. A relay is ready only while
 // new events would reach Kafka. It depends only on its arguments, and is the only rule behind /readyz and /availablez.
 func Evaluate(s Status, maxAge time.Duration) Status {
+	if s.State == PhaseWaitingForSlot || s.State == PhaseEnded { // another process continues it
+		s.Activity = nil
+	}
 	s.NotStreaming, s.Kafka.Problem = s.readProblem(), s.sendProblem()
 	s.Behind = s.behindProblem(maxAge)
 	problems := []string{s.Behind, s.NotStreaming, s.HeldBack, s.Kafka.Problem}
@@ -27,18 +31,37 @@ func Evaluate(s Status, maxAge time.Duration) Status {
 		problems = append(problems, fmt.Sprintf("the queue is full with %d unacknowledged events (max.queue.size, max.queue.size.in.bytes), "+
 			"so all topics are paused", s.Unacked.Events))
 	}
-	if age := s.age(s.Unacked.Oldest); age > maxAge {
-		problems = append(problems, fmt.Sprintf("the oldest unacknowledged event was committed %s ago (ready.max-age is %s)", age.Round(time.Millisecond), maxAge))
-	}
+	s.Late = s.lateProblem(maxAge)
+	problems = append(problems, s.Late)
 	if s.Catalog.Tables != "" {
 		problems = append(problems, "new rows may not be relayed: "+s.Catalog.Tables)
 	}
-	s.NotReady = strings.Join(slices.DeleteFunc(problems, func(p string) bool { return p == "" }), "\n")
-	s.Ready = s.NotReady == ""
+	s.problems = slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+	s.NotReady, s.Ready = strings.Join(s.problems, "\n"), len(s.problems) == 0
+	if !s.Ready && s.Activity != nil && s.NotStreaming != s.Activity.String() {
+		s.NotReady += "\nthe relay is " + s.Activity.String()
+	}
 	s.NotAvailable = s.availabilityProblem()
 	s.Available = s.NotAvailable == ""
 	s.markStuckTopics()
 	return s
+}
+
+// OnlyProblemIs reports that a relay is not ready for this reason, and for no other.
+func (s *Status) OnlyProblemIs(problem string) bool {
+	return slices.Equal(s.problems, []string{problem})
+}
+
+// lateProblem returns why events are later than maxAge, or "".
+func (s *Status) lateProblem(maxAge time.Duration) string {
+	if age := s.age(s.Unacked.Oldest); age > maxAge {
+		return fmt.Sprintf("the oldest unacknowledged event was committed %s ago (ready.max-age is %s)", age.Round(time.Millisecond), maxAge)
+	}
+	// The rows of a snapshot have no age, and the new events behind them are not read.
+	if a := s.Activity; a != nil && a.Kind == source.SendingExistingRows && s.State == PhaseStreaming && s.age(a.Since) > maxAge {
+		return fmt.Sprintf("new events have been waiting for up to %s (ready.max-age is %s)", s.age(a.Since).Round(time.Second), maxAge)
+	}
+	return ""
 }
 
 // readProblem returns why no events are read from PostgreSQL, or "".
@@ -47,6 +70,10 @@ func (s *Status) readProblem() string {
 	if s.Mode == progress.Polls {
 		inactive = "not polling"
 	}
+	phase := string(s.State)
+	if s.State == PhaseStreaming { // the phase lasts while a session closes
+		phase = "between sessions"
+	}
 	switch {
 	case s.State == PhaseWaitingForSlot && s.Unreachable != "":
 		return "standby: " + s.Unreachable
@@ -54,12 +81,14 @@ func (s *Status) readProblem() string {
 		return fmt.Sprintf("standby: waiting for the lease of %s, held by %s", s.Slot, s.WaitingForApp)
 	case s.State == PhaseWaitingForSlot:
 		return fmt.Sprintf("standby: waiting for replication slot %q, held by pid %d (%s)", s.Slot, s.WaitingForPID, s.WaitingForApp)
-	case s.State == PhaseSnapshot:
+	case s.State == PhaseSnapshot && s.Activity != nil:
+		return s.Activity.String()
+	case s.State == PhaseSnapshot: // of a resend
 		return "relaying a snapshot; new events follow after it"
 	case s.LastReceived.IsZero() && s.LastError != "" && (s.ExitCode != 0 || !s.LostSince.IsZero()):
-		return fmt.Sprintf("%s (%s): %s", inactive, s.State, s.LastError)
+		return fmt.Sprintf("%s (%s): %s", inactive, phase, s.LastError)
 	case s.LastReceived.IsZero(), s.State == PhaseStopping:
-		return fmt.Sprintf("%s (%s)", inactive, s.State)
+		return fmt.Sprintf("%s (%s)", inactive, phase)
 	case !s.LostSince.IsZero() && s.HeldBack == "": // otherwise that is the reason, and the failure is over
 		return "nothing has been relayed since the last failure: " + s.LastError
 	case s.Silent():

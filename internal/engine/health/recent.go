@@ -67,9 +67,12 @@ func (r *recentEvents) newest() []Event {
 
 // printableID truncates an id, and shows a binary one in hexadecimal.
 func printableID(id []byte) string {
-	prefix := id[:min(len(id), maxIDBytes)]
-	if !utf8.Valid(id) {
-		return fmt.Sprintf(`\x%x`, prefix)
+	prefix, ellipsis := id, ""
+	if len(id) > maxIDBytes {
+		prefix, ellipsis = id[:maxIDBytes], "…"
 	}
-	return strings.ToValidUTF8(string(prefix), "") // the cut may split a character
+	if !utf8.Valid(id) {
+		return fmt.Sprintf(`\x%x%s`, prefix, ellipsis)
+	}
+	return strings.ToValidUTF8(string(prefix), "") + ellipsis // the cut may split a character
 }

@@ -32,7 +32,7 @@ func TestRecentEvents(t *testing.T) {
 	long := "a" + strings.Repeat("é", 31)
 	r.add(at.Add(time.Second), []*kafka.Message{acked(long+"éé", at)})
 	want := []Event{
-		{ID: long, Topic: "orders", Acked: at.Add(time.Second), Delay: time.Second},
+		{ID: long + "…", Topic: "orders", Acked: at.Add(time.Second), Delay: time.Second},
 		{ID: `\xff00`, Topic: "orders", Acked: at},
 		{ID: "first", Topic: "orders", Acked: at, Delay: time.Millisecond},
 	}

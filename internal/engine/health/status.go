@@ -32,11 +32,14 @@ type Status struct {
 
 	// Behind says that PostgreSQL is late in sending its WAL, if nothing else explains that.
 	Behind string `json:"-"`
+	// Late says that events are later than ready.max-age.
+	Late string `json:"-"`
 	// StandbyKafka is why a standby cannot connect to Kafka, or nil.
 	StandbyKafka error `json:"-"`
 
-	At      time.Time `json:"-"`
-	waiting map[queue.Group]queue.Waiting
+	At       time.Time `json:"-"`
+	problems []string  // NotReady without the account of the activity
+	waiting  map[queue.Group]queue.Waiting
 	// sendingStopped is set from the moment that a session stops its producer, until the next session.
 	sendingStopped bool
 }

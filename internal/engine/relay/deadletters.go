@@ -5,6 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/engine/deadwatch"
+	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
@@ -14,6 +15,8 @@ func (r *Relay) newDeadLetterWatcher() *deadwatch.Watcher {
 		Store:    progress.StoreOf(r.cfg.Polling).Tracking(r.dead),
 		Tracker:  r.dead,
 		Leads:    func() bool { return r.current.Load() != nil },
+		Follows:  func() bool { return r.cfg.Errors.DeadLetters && r.Status().State == health.PhaseWaitingForSlot },
+		IDColumn: r.cfg.Replication.EventID,
 		Interval: deadwatch.Interval,
 		Log:      r.cfg.Log,
 	})

@@ -3,16 +3,21 @@ package relay
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
+	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 )
 
 const (
-	pingInterval      = 10 * time.Second
+	// pingInterval and pingOverdue together keep the promise that a probe fails within ten seconds.
+	pingInterval = 4 * time.Second
+	// pingOverdue is the time that a leader gives a broker, too. The check goes on, so a slow broker can still pass it.
+	pingOverdue       = 5 * time.Second
 	pingRetryInterval = time.Second
 )
 
@@ -49,6 +54,20 @@ func (w *standbyWatch) kafkaProblem() error {
 	return w.kafka
 }
 
+var errPingOverdue = fmt.Errorf("connect to Kafka: no broker has responded for %s", pingOverdue)
+
+// check returns the result of ping, and reports a problem as soon as that is overdue. A frozen broker still
+// accepts connections, so only the request's much longer timeout would end the wait.
+func (w *standbyWatch) check(ctx context.Context, ping func(context.Context) error, failures *logging.Repeated) error {
+	defer background.Start(ctx, func(ctx context.Context) {
+		if backoff.Sleep(ctx, pingOverdue) == nil {
+			w.set(errPingOverdue)
+			failures.Failed(errPingOverdue)
+		}
+	})()
+	return ping(ctx)
+}
+
 // watchKafkaWhileStandby starts the checks. The returned function stops them and waits.
 func (r *Relay) watchKafkaWhileStandby(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -73,7 +92,7 @@ func (r *Relay) pingWhileStandby(ctx context.Context) {
 	defer r.standby.set(health.ErrKafkaUnchecked)
 	failures := logging.NewRepeated(r.cfg.Log, "standby cannot connect to Kafka, so it could not take over", "standby can connect to Kafka again")
 	for r.Status().State == health.PhaseWaitingForSlot {
-		err := r.cfg.Producer.Ping(ctx)
+		err := r.standby.check(ctx, r.cfg.Producer.Ping, failures)
 		if ctx.Err() != nil {
 			return
 		}

@@ -6,10 +6,10 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Progress describes a running snapshot, or the draining of a WAL backlog.
+// Progress describes an Activity, or the draining of a WAL backlog.
 type Progress struct {
 	Since           time.Time `json:"since"`
-	Events          uint64    `json:"events"` // read from a snapshot, or acknowledged of a backlog
+	Events          uint64    `json:"events"` // acknowledged; of a snapshot before a stream, read
 	EventsPerSecond float64   `json:"events_per_second"`
 	Done            float64   `json:"done,omitempty"`         // from 0 to 1; absent if unknown
 	SecondsLeft     float64   `json:"seconds_left,omitempty"` // at the average rate so far
@@ -22,6 +22,14 @@ type Progress struct {
 
 // minDone is the fraction from which the remaining time can be estimated.
 const minDone = 0.001
+
+// fraction returns the completed part of an estimate, or 0 once the estimate has proven too low.
+func fraction(events, expected uint64) float64 {
+	if events >= expected {
+		return 0
+	}
+	return float64(events) / float64(expected)
+}
 
 // elapsedSeconds is never 0, so that rates can be divided by it.
 func (p *Progress) elapsedSeconds(now time.Time) float64 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -50,6 +51,7 @@ func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Sess
 		if !session.Snapshot.IsWhole() {
 			s.joining = &m.joining
 		}
+		s.publishActivity()
 		// Not for a replay: its command has said how the rows are sorted.
 		session.Snapshot.OnUnordered = func(table *schema.Relation, watch *progress.OrderWatch) {
 			watch.Warn(new(m.report.log.With().Stringer("table", table).Logger()))
@@ -57,6 +59,31 @@ func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Sess
 	}
 	s.progress.start(Progress{Since: time.Now(), ExpectedRows: expected})
 	return s
+}
+
+func (s *Snapshot) publishActivity() {
+	activity := snapshotActivity(s.report.snapshotMode)
+	if !s.session.Snapshot.IsWhole() {
+		activity = joiningActivity()
+	}
+	s.report.board.update(func(v *view) { v.activities.snapshot = activity })
+}
+
+// expectedRows returns the planner's estimate of a snapshot's size, or 0 if that is only a guess.
+func (m *Manager) expectedRows(ctx context.Context, session *start.Session) (int64, error) {
+	if m.cfg.Replication.Selection.Where != "" {
+		return 0, nil
+	}
+	var tables []uint32
+	for _, t := range session.Facts.Tables {
+		if t.Chosen {
+			tables = append(tables, t.OID)
+		}
+	}
+	if analyzed, err := dbstate.Analyzed(ctx, session.Snapshot.Conn(), tables); !analyzed {
+		return 0, err
+	}
+	return session.Snapshot.Rows, nil
 }
 
 // Info implements Source.
@@ -108,18 +135,17 @@ func (h snapshotHandler) Insert(rel *schema.Relation, values []schema.Datum) err
 // progressRows is the number of rows between two progress updates.
 const progressRows = 1024
 
+const snapshotProgressMessage = "snapshot in progress"
+
 func (s *Snapshot) countRow() {
 	s.report.observer.SnapshotRowRead()
 	s.rows++
 	if s.rows%progressRows != 0 {
 		return
 	}
-	now, done := time.Now(), 0.0
-	if expected := s.progress.ExpectedRows; expected > 0 {
-		done = float64(s.rows) / float64(expected)
-	}
-	s.progress.update(now, s.rows, done)
-	s.progress.logIfDue(now, "snapshot in progress")
+	now := time.Now()
+	s.progress.update(now, s.rows, fraction(s.rows, uint64(s.progress.ExpectedRows)))
+	s.progress.logIfDue(now, snapshotProgressMessage)
 }
 
 // Describe implements Source. A snapshot's relations are already complete.
@@ -168,6 +194,7 @@ func (s *Snapshot) Finish(ctx context.Context) error {
 			return err
 		}
 		s.recorded = true
+		s.report.board.update(func(v *view) { v.activities.snapshot = nil })
 	}
 	now := time.Now()
 	s.progress.update(now, s.rows, 1)

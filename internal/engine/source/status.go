@@ -28,11 +28,15 @@ type Status struct {
 	UnusedSlot   *SlotUsage    `json:"unused_slot,omitempty"` // polling mode only
 	Recovery     *Recovery     `json:"recovery,omitempty"`    // with slot.recover only
 	Progress     *Progress     `json:"progress,omitempty"`
+	Activity     *Activity     `json:"activity,omitempty"`
+	Obstacle     Obstacle      `json:"obstacle,omitempty"`
 
 	Unreachable string    `json:"-"` // why contact with PostgreSQL is lost
 	OldestHeld  time.Time `json:"-"` // commit time of an event that waits for its transaction to be visible
 	// UnreceivedSince is when the server had written the oldest WAL that the stream has not received, or zero.
 	UnreceivedSince time.Time `json:"-"`
+	// UnreadBacklog reports that the stream has not reached the end of a backlog from before its start.
+	UnreadBacklog bool `json:"-"`
 	// Searching reports that the slot is being searched for deleted rows, before a slot recovery.
 	Searching bool `json:"-"`
 }
@@ -102,19 +106,27 @@ func (m *Manager) Status() Status {
 	}
 	if v.recovers {
 		s.Recovery = &v.recovery
+		s.Recovery.Active = v.activities.recovery != nil
 	}
+	s.Activity = v.activities.current()
 	if v.mode == progress.Polls {
 		v.describeTables(&s)
 	} else {
 		v.describePositions(&s)
 		v.describeSlot(&s)
-		s.UnreceivedSince = v.unreceivedSince()
+		s.UnreceivedSince, s.UnreadBacklog = v.unreceivedSince(), v.hasUnreadBacklog()
 	}
 	if v.reader != nil {
 		v.reader.describe(&s)
 	}
 	if s.HeldBack == "" && v.isHeldBack() {
 		s.HeldBack = heldBackMessage + ": " + v.heldBack
+	}
+	switch {
+	case v.isHeldBack():
+		s.Obstacle = StandbyServer
+	case v.refused:
+		s.Obstacle = StandbyNames
 	}
 	s.Unreachable = cmp.Or(s.Unreachable, errorText(v.unreachable()))
 	return s

@@ -22,6 +22,8 @@ const (
 	runbookUnrecoverable section = "docs/runbook.md#outboxrelayslotunrecoverable"
 	runbookModeSwitch    section = "docs/runbook.md#outboxrelaymodeswitchpending"
 	runbookUnobserved    section = "docs/runbook.md#outboxrelayslotunobserved"
+	existingRows         section = "docs/setup.md#existing-rows"
+	synchronousStandbys  section = "docs/postgresql.md#synchronous-standbys"
 	resendingDeadLetters section = "docs/incidents.md#resending-dead-letters"
 )
 

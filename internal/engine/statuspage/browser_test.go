@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 	"github.com/outbox-relay/outbox-relay/test/browser"
 )
 
@@ -72,6 +73,8 @@ func TestStatesInABrowser(t *testing.T) {
 		{"status-polling", "Catching up.", browser.Light, pollingBacklog, nil,
 			`document.querySelector("#retained").textContent === "42,989" &&
 				!/slot|WAL/.test([...document.querySelectorAll("header, .tiles, #charts, #slot")].map((e) => e.textContent).join())`},
+		{"status-recovery", "Recovering the slot, with high lag.", browser.Dark, both(polledAs(source.RecoveringSlot), late),
+			func(ago int) bool { return ago < 120 }, `document.querySelector("#progress").value === 0.67`},
 		{"status-snapshot", "Relaying a snapshot.", browser.Light, snapshot, nil, `document.querySelector("#progress").value === 0.3`},
 	} {
 		t.Run(test.image, func(t *testing.T) {

@@ -9,32 +9,29 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
-// pollingBehind is the event age from which a table backlog is shown in the headline.
-const pollingBehind = 5 * time.Second
+// behindAfter is the event age from which the headline says that the relay is catching up.
+const behindAfter = 5 * time.Second
 
 // ready describes a relay that passes /readyz.
 func ready(v *health.Status) Words {
 	w := Words{Tone: Wait, Detail: flow(v)}
 	switch {
-	case v.Progress != nil:
-		w.Title = "Catching up."
-	case v.Switch != nil && v.Recovery != nil && v.Recovery.Active:
-		w.Title, w.Reason = "Recovering.", v.Switch.Blocked
-		w.Advice = sentences("The relay polls the missing events from the table, and then returns to replication.", runbookSlotRecovered.see())
-	case v.Switch != nil:
+	case v.Activity != nil:
+		return working(v)
+	case v.Progress == nil && v.Switch != nil:
 		w.Title, w.Reason = "Switching to "+string(v.Switch.To)+".", v.Switch.Blocked
 		if w.Reason != "" {
 			w.Advice = runbookModeSwitch.see()
 		}
-	case hasOldTableBacklog(v):
+	case v.Progress != nil, v.UnreadBacklog, hasOldEvent(v):
 		w.Title = "Catching up."
 	default:
-		w.Tone, w.Title = Good, activity(v)+"."
+		w.Tone, w.Title = Good, modeName(v)+"."
 	}
 	return w
 }
 
-func activity(v *health.Status) string {
+func modeName(v *health.Status) string {
 	if v.Mode == progress.Polls {
 		return "Polling"
 	}
@@ -46,7 +43,9 @@ func flow(v *health.Status) string {
 	switch {
 	case v.Progress != nil && v.Progress.Events > 0: // it is updated only at intervals
 		return describeProgress(v.Progress)
-	case hasOldTableBacklog(v):
+	case v.UnreadBacklog && v.Unacked.Events == 0:
+		return "The relay has not yet read the WAL from before its start, so it cannot tell how many events are waiting."
+	case tableBacklog(v) > 0 && hasOldEvent(v):
 		return fmt.Sprintf("About %s events are waiting in the table. %s", number(tableBacklog(v)), inFlight(v))
 	}
 	return inFlight(v)
@@ -78,6 +77,6 @@ func tableBacklog(v *health.Status) int64 {
 	return v.Polling.Ready
 }
 
-func hasOldTableBacklog(v *health.Status) bool {
-	return tableBacklog(v) > 0 && v.At.Sub(v.Unacked.Oldest) > pollingBehind
+func hasOldEvent(v *health.Status) bool {
+	return !v.Unacked.Oldest.IsZero() && v.At.Sub(v.Unacked.Oldest) > behindAfter
 }

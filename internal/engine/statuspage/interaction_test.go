@@ -113,12 +113,15 @@ func TestBackgroundTabInABrowser(t *testing.T) {
 		t.Fatal("the tab is not in the background")
 	}
 	tab.Await(t, `document.title.startsWith("The relay is not responding.") && `+icon+`.includes("d64533")`)
-	tab.AwaitText(t, "#detail", "No response for 1 h 0 min.")
+	tab.AwaitText(t, "#detail", "No status for 1 h 0 min.")
 	tab.AwaitText(t, "#stale-note", "1 h 0 min ago")
 	tab.AwaitText(t, "#reason", "502")
 
 	away.Store(false)
-	tab.Await(t, icon+` === `+fmt.Sprintf("%q", green))
+	tab.Await(t, `document.title.startsWith("Streaming.")`)
+	if browser.Eval[string](t, tab, icon) == green {
+		t.Error("a background tab has a green icon, which it would keep if it were frozen")
+	}
 }
 
 // With -images, this test also writes a screenshot of each state.

@@ -14,17 +14,20 @@ import (
 
 // notReady describes a relay that fails /readyz and is not a standby.
 func notReady(v *health.Status) Words {
+	if isOnlyWorking(v) {
+		return working(v)
+	}
 	w, isPhase := phase(v)
 	if !isPhase {
 		w = fault(v)
 		w.Tone, w.Reason = Bad, v.NotReady
-		return w
+		return withActivity(w, v)
 	}
 	w.Tone = Wait
-	if v.NotReady != v.NotStreaming { // the title covers only that reason
+	if !v.OnlyProblemIs(v.NotStreaming) { // the title covers only that reason
 		w.Reason = v.NotReady
 	}
-	return w
+	return withActivity(w, v)
 }
 
 // phase describes a relay that is not ready for a reason that ends by itself. It returns false after a fault.
@@ -39,22 +42,18 @@ func phase(v *health.Status) (Words, bool) {
 		}, true
 	case isConnectingToKafka(v):
 		return Words{Title: "Connecting to Kafka.", Detail: waiting(v)}, true
-	case v.NotReady != v.NotStreaming, v.Unreachable != "":
+	case !v.OnlyProblemIs(v.NotStreaming), v.Unreachable != "":
 		return Words{}, false
-	case v.State == health.PhaseSnapshot:
-		return Words{Title: "Relaying a snapshot.", Detail: sentences(flow(v), "The relay is not ready until it ends, because new events follow after it.")}, true
 	case !v.LostSince.IsZero(), v.Silent(), isSlotLost(v):
 		return Words{}, false
 	}
 	// The first connection, or the moment between two sessions.
-	w := Words{Title: "Connecting to PostgreSQL.", Detail: "This relay delivers no events until it has started " + lowerActivity(v) + "."}
+	w := Words{Title: "Connecting to PostgreSQL.", Detail: "This relay delivers no events until it is connected."}
 	if v.At.Sub(v.Since) > startupTime {
 		w.Advice = sentences("If this lasts, read the warnings below.", runbookNotReady.see())
 	}
 	return w, true
 }
-
-func lowerActivity(v *health.Status) string { return strings.ToLower(activity(v)) }
 
 // isConnectingToKafka reports that a new session has had neither a response nor an error from the brokers.
 func isConnectingToKafka(v *health.Status) bool {
@@ -75,6 +74,8 @@ func fault(v *health.Status) Words {
 			Detail: fmt.Sprintf("PostgreSQL has invalidated it (%s), so events may be missing in Kafka.", v.Catalog.Lost),
 			Advice: runbookSlotLost.see(),
 		}
+	case v.Obstacle == source.StandbyServer, v.Obstacle == source.StandbyNames: // the failures of sessions follow from these
+		return obstructed(v)
 	case !v.LostSince.IsZero() && (v.State == health.PhaseBackingOff || v.State == health.PhaseConnecting):
 		return sessionFailed(v)
 	case v.RegistryDown():
@@ -97,12 +98,16 @@ func fault(v *health.Status) Words {
 		}
 	case v.Unreachable != "":
 		return Words{Title: "Sending is paused.", Detail: "This relay cannot prove that it is still the leader.", Advice: runbookNotReady.see()}
+	case v.Obstacle != "":
+		return obstructed(v)
 	case !v.LostSince.IsZero():
 		return Words{Title: "Resuming after a failure.", Detail: sentences(since(v, v.LostSince), waiting(v)), Advice: runbookReconnecting.see()}
 	case v.Catalog.Tables != "":
 		return Words{Title: "New rows may not be relayed.", Detail: inFlight(v), Advice: sentences(runCheck(), runbookNotReady.see())}
+	case v.Unacked.Events > 0 && (v.Progress != nil || v.UnreadBacklog || tableBacklog(v) > 0):
+		return Words{Title: "Catching up, with high lag.", Detail: flow(v), Advice: runbookLate.see()}
 	case v.Unacked.Events > 0:
-		return Words{Title: activity(v) + " with high lag.", Detail: flow(v), Advice: runbookLate.see()}
+		return Words{Title: modeName(v) + " with high lag.", Detail: flow(v), Advice: runbookLate.see()}
 	}
 	return Words{Title: "Not ready.", Detail: waiting(v), Advice: runbookNotReady.see()}
 }
@@ -118,7 +123,7 @@ var connectionReasons = []string{
 // sessionFailed describes a relay that retries. Any problem of the database can be the cause, and its text has the repair.
 func sessionFailed(v *health.Status) Words {
 	w := Words{
-		Title:  "Cannot start " + lowerActivity(v) + ".",
+		Title:  "Cannot start " + strings.ToLower(modeName(v)) + ".",
 		Detail: sentences(since(v, v.LostSince), "This relay keeps retrying. Meanwhile it delivers no events, and cannot take over from another relay."),
 		Advice: sentences(runCheck(), runbookNotReady.see()),
 	}

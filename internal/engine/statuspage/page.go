@@ -20,6 +20,7 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/process/logging"
 	"github.com/outbox-relay/outbox-relay/internal/process/pagestyle"
+	"github.com/outbox-relay/outbox-relay/internal/process/web"
 )
 
 var (
@@ -30,7 +31,7 @@ var (
 )
 
 // script is one module, in which each file may use the names of those before it.
-var script = concatenate("format.js", "dom.js", "headline.js", "history.js", "charts.js", "cursor.js", "facts.js", "lists.js", "main.js")
+var script = concatenate("format.js", "dom.js", "headline.js", "history.js", "charts.js", "cursor.js", "facts.js", "lists.js", "request.js", "main.js")
 
 func concatenate(names ...string) string {
 	var all []byte
@@ -103,11 +104,11 @@ func hash(text string) string {
 }
 
 // ServeHTTP serves the page itself.
-func (p *Page) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", policy)
 	w.Header().Set("Referrer-Policy", "no-referrer")
-	_, _ = w.Write(p.html) // a client that went away is not our concern
+	web.WriteBody(w, r, p.html)
 }
 
 // answer is what /status says.
@@ -133,7 +134,7 @@ func (p *Page) Status(r *http.Request) any {
 	a.At = a.Status.At
 	a.Warnings.Lines, a.Warnings.Total = p.cfg.Log.Lines()
 	if since, err := strconv.ParseInt(r.FormValue("since"), 10, 64); err == nil {
-		a.Samples = p.samples.after(time.Now(), since)
+		a.Samples = p.samples.after(since)
 	}
 	a.Summary = describe(&a.Status, p.cfg.DeadLetterTopic)
 	return a

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
-	"github.com/outbox-relay/outbox-relay/test/harness/timed"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -115,40 +114,6 @@ func TestHistoryBeginsAfterTheFirstConnection(t *testing.T) {
 			p.Run(ctx)
 			if got := p.samples.latest(kept); len(got) != test.want {
 				t.Errorf("%s: the samples are %v, want %d", name, got, test.want)
-			}
-		})
-	}
-}
-
-// The endpoint stays until a page that watches has heard how the relay has ended.
-func TestLastWords(t *testing.T) {
-	t.Parallel()
-	f := streamingRelay(time.Now())
-	p := newPage(f)
-	url, _ := serve(t, p)
-	began := time.Now()
-	p.Linger()
-	timed.AtMost(t, "lingering while nobody watches", time.Since(began), every)
-	ask(t, url+"/status?since=0")
-	f.set(endedLost)
-	began = time.Now()
-	if p.Linger(); time.Since(began) < every {
-		t.Error("it goes before a page has asked again")
-	}
-	if got := ask(t, url+"/status?since=0").Summary; got.Title != "The slot is lost." {
-		t.Errorf("the last words are %+v", got)
-	}
-}
-
-func TestLingerWaitsLongerOnlyForASlowPage(t *testing.T) {
-	t.Parallel()
-	for nextRequest, want := range map[time.Duration]time.Duration{every: slowPoll / 2, 2 * every: slowPoll} {
-		synctest.Test(t, func(t *testing.T) {
-			p, ended := newPage(streamingRelay(time.Now())), time.Now()
-			p.samples.after(ended.Add(-time.Millisecond), 0)
-			time.AfterFunc(nextRequest, func() { p.samples.after(time.Now(), 0) })
-			if p.Linger(); time.Since(ended) != want {
-				t.Errorf("with a request after %s, the relay stays for %s, want %s", nextRequest, time.Since(ended), want)
 			}
 		})
 	}

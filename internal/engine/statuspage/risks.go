@@ -24,7 +24,7 @@ func withRisks(w Words, v *health.Status, deadLetterTopic string) Words {
 		}
 	}
 	if dead := deadLetterCount(v); dead != "" && v.Ready {
-		w.Title = strings.TrimSuffix(w.Title, ".") + ", with " + dead + "."
+		w.Title = titleWith(w.Title, dead)
 	}
 	return w
 }
@@ -35,6 +35,9 @@ func risks(v *health.Status, deadLetterTopic string) (found []risk) {
 	}
 	if v.Catalog.WALStatus == "unreserved" {
 		add("The slot has reached max_slot_wal_keep_size, and PostgreSQL will invalidate it at the next checkpoint.", runbookSlotInDanger, "")
+	}
+	if v.Catalog.Slot == source.LabelLost && v.Recovery != nil && !v.Ready && v.Activity == nil {
+		add("PostgreSQL has invalidated the slot ("+v.Catalog.Lost+"), so a slot recovery follows.", runbookSlotLost, "")
 	}
 	if deadLetterCount(v) != "" {
 		add(deadLetterAdvice(v, deadLetterTopic), resendingDeadLetters, "")
@@ -84,17 +87,30 @@ func deadLetterCount(v *health.Status) string {
 	return ""
 }
 
-// deadLetterAdvice says where to find the events, because a process knows nothing but the number of those before its start.
+// deadLetterAdvice says where to find the events, because a process knows only the ids of those before its start.
 func deadLetterAdvice(v *health.Status, topic string) string {
 	dead, destination := v.DeadLetters, sentences("the dead-letter topic", topic)
 	went := fmt.Sprintf("%s went to %s since startup.", count(dead.Total, "event"), destination)
+	var ids, last, discard string
 	if open := openDeadLetters(v); open > 0 {
-		went = fmt.Sprintf("%s went to %s and must be resent.", count(open, "event"), destination)
+		went = fmt.Sprintf("%s went to %s and must be resent or discarded.", count(open, "event"), destination)
+		ids, discard = listIDs(dead.OpenIDs, open), "To discard an event instead, delete its row."
 	}
-	var last string
 	if dead.LastReason != "" {
 		last = fmt.Sprintf("The last was rejected at %s for %s.", dead.LastAt.UTC().Format(clockFormat), dead.LastReason)
 	}
-	return sentences(went, last, "The dead-letter topic has each event, with the cause in its header __connect.errors.exception.message.",
-		"Fix the cause, and run -resend dead-letters.")
+	return sentences(went, ids, last, "The dead-letter topic has each event, with the cause in its header __connect.errors.exception.message.",
+		"Fix the cause, and run -resend dead-letters.", discard)
+}
+
+func listIDs(ids []string, open int) string {
+	switch {
+	case len(ids) == 0:
+		return ""
+	case open == 1:
+		return "Its id is " + ids[0] + "."
+	case len(ids) < open:
+		return "Their ids include " + strings.Join(ids, ", ") + "."
+	}
+	return "Their ids are " + strings.Join(ids, ", ") + "."
 }

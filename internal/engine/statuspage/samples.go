@@ -29,8 +29,7 @@ type samples struct {
 	mu     sync.Mutex
 	ring   [kept]sample
 	count  int
-	asked  time.Time // when a page last wanted samples
-	events uint64    // acknowledged up to the last sample
+	events uint64 // acknowledged up to the last sample
 }
 
 // Run takes a sample each second until ctx is done.
@@ -46,7 +45,7 @@ func (p *Page) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-			// An open page keeps showing its last figures, which must include the last events.
+			// The last figures of /status/events must include the last events.
 			p.samples.take(time.Now(), p.cfg.Status(), p.cfg.TakeMaxDelay())
 			return
 		case now = <-ticker.C:
@@ -59,34 +58,12 @@ func isConnecting(v *health.Status) bool {
 	return !v.Ready && v.State != health.PhaseWaitingForSlot && v.LastError == "" && v.Kafka.LastError == ""
 }
 
-// slowPoll is the longest interval between two requests of an open page, as on a busy computer or in a background tab.
-const slowPoll = 3 * every
-
-// Linger returns when a browser that watches has had the time to ask once more, for the last words of a relay that has ended.
-func (p *Page) Linger() {
-	ended := time.Now()
-	if ended.Sub(p.samples.lastAsked()) >= slowPoll {
-		return
-	}
-	<-time.After(slowPoll / 2)
-	if p.samples.lastAsked().Before(ended) {
-		<-time.After(slowPoll / 2)
-	}
-}
-
-func (s *samples) lastAsked() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.asked
-}
-
 func (s *samples) take(now time.Time, v health.Status, maxDelay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	events := v.Acked()
 	x := sample{now.UnixMilli(), unknown, int64(events - s.events), unknown, 0, unknown}
-	// If the relay is not ready and has no event to measure, any number may be waiting in the database.
-	if late := lag(v.At, v.Unacked.Oldest, maxDelay); late > 0 || v.Ready {
+	if late := lag(v.At, v.Unacked.Oldest, maxDelay); late > 0 || isUpToDate(&v) {
 		x[1] = late.Microseconds()
 	}
 	if v.Lag != nil && !v.Silent() {
@@ -103,6 +80,11 @@ func (s *samples) take(now time.Time, v health.Status, maxDelay time.Duration) {
 	}
 	s.add(x)
 	s.events = events
+}
+
+// isUpToDate reports that a relay without an event to measure has no lag. Otherwise, any number may be waiting in the database.
+func isUpToDate(v *health.Status) bool {
+	return v.Ready && v.Progress == nil && !v.UnreadBacklog && v.UnreceivedSince.IsZero() && (v.Activity == nil || v.Activity.CaughtUp)
 }
 
 // lag is the longest latency since the last sample, or the age of the oldest unacknowledged event if that is greater.
@@ -128,11 +110,10 @@ func (s *samples) latest(n int) (out []sample) {
 	return out
 }
 
-// after returns the samples from behind a time, oldest first, and remembers that a page wants them.
-func (s *samples) after(now time.Time, since int64) []sample {
+// after returns the samples from behind a time, oldest first.
+func (s *samples) after(since int64) []sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked = now
 	var out []sample
 	for i := max(0, s.count-kept); i < s.count; i++ {
 		if x := s.ring[i%kept]; x[0] > since {

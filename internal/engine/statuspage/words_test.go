@@ -26,6 +26,14 @@ func both(first, second change) change {
 
 const keepsRetrying = "Since 11:59:55 UTC, for 5.0 s. This relay keeps retrying. Meanwhile it delivers no events, and cannot take over from another relay."
 
+const (
+	polledFigures   = "87,011 events so far, 1,450 per second, about 29 s left."
+	snapshotAccount = "The option -snapshot.mode initial asks for the existing rows. New events follow after them."
+	recoveryAccount = "The replication slot was invalidated. " +
+		"Consumers may receive the events since the last checkpoint twice, and miss those whose rows were deleted."
+	firstStartAccount = "A new slot lacks the rows that were written since the setup. Consumers receive those rows first."
+)
+
 // states has every state of a relay, and its headline at noon.
 var states = []struct {
 	name   string
@@ -48,10 +56,32 @@ var states = []struct {
 		v.Switch = &source.Switch{To: progress.Polls, Blocked: "transaction 7 is open"}
 	},
 		Wait, "Switching to polling.", "3 events in flight."},
-	{"recovery", func(v *health.Status) {
-		v.Switch, v.Recovery = &source.Switch{To: progress.Streams}, &source.Recovery{Active: true}
-	},
-		Wait, "Recovering.", "3 events in flight."},
+	{"old event with transactions", func(v *health.Status) { v.ExactlyOnce, v.Unacked.Oldest = true, ago(v, 18) },
+		Wait, "Catching up.", "3 events in flight, oldest 18 s."},
+	{"unread backlog", both(nothingQueued, func(v *health.Status) { v.UnreadBacklog = true }), Wait, "Catching up.",
+		"The relay has not yet read the WAL from before its start, so it cannot tell how many events are waiting."},
+
+	{"recovery", polledAs(source.RecoveringSlot), Wait, "Recovering the slot.", polledFigures + "\n" + recoveryAccount},
+	{"late recovery", both(polledAs(source.RecoveringSlot), late), Wait, "Recovering the slot, with high lag.", polledFigures + "\n" + recoveryAccount},
+	{"recovery that waits for its slot", both(polledAs(source.RecoveringSlot), func(v *health.Status) {
+		v.Activity.CaughtUp, v.Progress, v.Switch.Blocked = true, nil, "transaction 7 is open"
+	}),
+		Wait, "Recovering the slot.", caughtUp + "\n" + recoveryAccount},
+	{"recovery between sessions", both(polledAs(source.RecoveringSlot), connecting), Wait, "Recovering the slot.", "Connecting to PostgreSQL.\n" + recoveryAccount},
+	{"recovery without Kafka", both(polledAs(source.RecoveringSlot), func(v *health.Status) { v.Kafka.Connected = false }), Bad, "Kafka is unreachable.",
+		"3 events waiting in memory, of about 42,989 in the table.\nThe relay has not finished recovering the slot. " + recoveryAccount},
+	{"first start", polledAs(source.StartingFirstTime), Wait, "Catching up at the first start.", polledFigures + "\n" + firstStartAccount},
+	{"polled snapshot", polledAs(source.SendingExistingRows), Wait, "Relaying a snapshot.", polledFigures + "\n" + snapshotAccount},
+	{"long polled snapshot", both(polledAs(source.SendingExistingRows), func(v *health.Status) { v.Activity.Since = ago(v, 90) }),
+		Wait, "Relaying a snapshot, with high lag.", polledFigures + "\n" + snapshotAccount},
+	{"first start without a synchronous standby", both(polledAs(source.StartingFirstTime), both(retrying("timeout", "timeout"), standbyServerMissing)),
+		Bad, "Waiting for a standby server.", waitsForStandby + "\nThe relay has not finished catching up at the first start. " + firstStartAccount},
+	{"relay matches the standby names", both(retrying("synchronous_standby", "synchronous_standby_names = '*' matches the relay"),
+		func(v *health.Status) { v.Obstacle = source.StandbyNames }), Bad, "Waiting for a setting to change.",
+		"Since 11:59:55 UTC, for 5.0 s. synchronous_standby_names matches the relay, so it does not stream. The events wait in the slot, which retains WAL."},
+	{"table waits for a choice", withheldBy(source.ExistingRows), Bad, "Waiting for a choice about existing rows.", withheld},
+	{"table waits for a lock", withheldBy(source.NewTable), Bad, "Waiting to send a new table.", withheld},
+
 	{"unused slot", func(v *health.Status) { v.Mode, v.UnusedSlot = progress.Polls, &source.SlotUsage{} }, Wait, "Polling.", "3 events in flight."},
 	{"slot in danger", func(v *health.Status) { v.Catalog.WALStatus = "unreserved" }, Wait, "Streaming.", "3 events in flight."},
 	{"slot unrecoverable", func(v *health.Status) { v.Recovery = &source.Recovery{Problem: "no position"} }, Wait, "Streaming.", "3 events in flight."},
@@ -63,12 +93,12 @@ var states = []struct {
 		Wait, "Streaming, with 2 dead letters.", "3 events in flight."},
 	{"stale sample of a lost slot", func(v *health.Status) { v.Catalog.Slot = source.LabelLost }, Good, "Streaming.", "3 events in flight."},
 
-	{"first connection", connecting, Wait, "Connecting to PostgreSQL.", "This relay delivers no events until it has started streaming."},
+	{"first connection", connecting, Wait, "Connecting to PostgreSQL.", "This relay delivers no events until it is connected."},
 	{"slow first connection", both(connecting, func(v *health.Status) { v.Since = ago(v, 30) }),
-		Wait, "Connecting to PostgreSQL.", "This relay delivers no events until it has started streaming."},
+		Wait, "Connecting to PostgreSQL.", "This relay delivers no events until it is connected."},
 	{"connecting to Kafka", func(v *health.Status) { v.Since, v.Kafka.Connected = v.At, false }, Wait, "Connecting to Kafka.", "3 events waiting in memory."},
 	{"snapshot", snapshot, Wait, "Relaying a snapshot.",
-		"1,200,000 events so far, 55,000 per second, about 50 s left. The relay is not ready until it ends, because new events follow after it."},
+		"1,200,000 events so far, 55,000 per second, about 50 s left.\n" + snapshotAccount},
 	{"searching", both(connecting, func(v *health.Status) { v.Searching = true }), Wait, "Searching the slot for deleted rows.",
 		"A slot recovery follows. PostgreSQL must first decode the waiting WAL, and a restart would make it begin again."},
 	{"stopping", func(v *health.Status) { v.State = health.PhaseStopping }, Wait, "Stopping.", "3 events waiting in memory."},
@@ -89,7 +119,8 @@ var states = []struct {
 		"Since 11:58:48 UTC, for 1 min 12 s. 4,211 events waiting in memory, and 12.3 MB of unread WAL in PostgreSQL."},
 	{"brokers never answer", both(nothingQueued, func(v *health.Status) { v.Kafka.Connected = false }), Bad, "Kafka is unreachable.", "0 events waiting in memory."},
 	{"brokers gone during a snapshot", both(snapshot, brokersGone), Bad, "Kafka is unreachable.",
-		"Since 11:58:48 UTC, for 1 min 12 s. 4,211 events waiting in memory, and 12.3 MB of unread WAL in PostgreSQL."},
+		"Since 11:58:48 UTC, for 1 min 12 s. 4,211 events waiting in memory, and 12.3 MB of unread WAL in PostgreSQL.\n" +
+			"The relay has not finished relaying a snapshot. " + snapshotAccount},
 	{"one broker hangs", func(v *health.Status) { v.Kafka.OldestRequest = ago(v, 6) }, Bad, "Kafka is not acknowledging all events.", "3 events waiting in memory."},
 	{"missing topics", topicsMissing, Bad, "Events of 2 topics are stuck.",
 		"28 events waiting in memory. Other topics are flowing; their last event was acknowledged 1.0 s ago."},
@@ -113,11 +144,11 @@ var states = []struct {
 		Bad, "Events are not flowing.", "PostgreSQL responds, but new events are not relayed."},
 	{"reconnected", func(v *health.Status) { v.LostSince, v.LastError = ago(v, 5), "unexpected EOF" },
 		Bad, "Resuming after a failure.", "Since 11:59:55 UTC, for 5.0 s. 3 events waiting in memory."},
-	{"late", func(v *health.Status) { v.Unacked.Oldest = ago(v, 120) }, Bad, "Streaming with high lag.", "3 events in flight, oldest 2 min 0 s."},
+	{"late", late, Bad, "Streaming with high lag.", "3 events in flight, oldest 2 min 0 s."},
 	{"late backlog", func(v *health.Status) {
 		v.Unacked.Oldest, v.Progress = ago(v, 120), &source.Progress{Events: 900, EventsPerSecond: 30}
 	},
-		Bad, "Streaming with high lag.", "900 events so far, 30 per second."},
+		Bad, "Catching up, with high lag.", "900 events so far, 30 per second."},
 	{"table not published", both(nothingQueued, func(v *health.Status) { v.Catalog.Tables = "the publication does not include it" }),
 		Bad, "New rows may not be relayed.", "No events in flight."},
 	{"slot lost", slotLost, Bad, "The slot is lost.", "PostgreSQL has invalidated it (wal_removed), so events may be missing in Kafka."},
@@ -158,7 +189,8 @@ func TestHeadlineAgreesWithTheProbes(t *testing.T) {
 
 // passingPhases are the titles under which a relay may fail its probe without a fault.
 var passingPhases = []string{
-	"Connecting to PostgreSQL.", "Connecting to Kafka.", "Relaying a snapshot.", "Searching the slot for deleted rows.", "Stopping.",
+	"Connecting to PostgreSQL.", "Connecting to Kafka.", "Searching the slot for deleted rows.", "Stopping.",
+	"Relaying a snapshot.", "Recovering the slot.", "Catching up at the first start.",
 }
 
 func disagreement(v *health.Status, w Words) string {
@@ -170,7 +202,7 @@ func disagreement(v *health.Status, w Words) string {
 		passes, text = v.ExitCode == 0, v.LastError
 	default:
 	}
-	excused := slices.Contains(passingPhases, w.Title) || v.CheckingKafka()
+	excused := slices.Contains(passingPhases, strings.Replace(w.Title, ", with high lag", "", 1)) || v.CheckingKafka()
 	switch {
 	case w.Tone == Good && !v.Ready:
 		return "good, but not ready"
@@ -182,6 +214,10 @@ func disagreement(v *health.Status, w Words) string {
 		return "the probe's text is missing"
 	case w.Tone == Bad && !manualSection.MatchString(w.Advice):
 		return "no next step"
+	case v.Activity != nil && !strings.Contains(strings.ToLower(w.Title+w.Detail), v.Activity.Name()):
+		return "the activity is hidden"
+	case v.Activity != nil && !v.Ready && !strings.Contains(v.NotReady, v.Activity.String()):
+		return "/readyz hides the activity"
 	case openDeadLetters(v) > 0 && v.State != health.PhaseEnded && !strings.Contains(w.Advice, deadLetterTopic):
 		return "the open dead letter is hidden"
 	}

@@ -1,6 +1,7 @@
 package deployment
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync/atomic"
@@ -84,6 +85,20 @@ func (d *Deployment) RejectTopic(topic string) (accept func()) {
 		d.t.Fatal("RejectTopic requires Config.FakeKafka")
 	}
 	return d.kafka.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1}).Remove
+}
+
+// FreezeKafka makes the broker accept connections without answering any request, until thaw is called or the test ends.
+func (d *Deployment) FreezeKafka() (thaw func()) {
+	d.t.Helper()
+	if !d.config.FakeKafka {
+		d.t.Fatal("FreezeKafka requires Config.FakeKafka")
+	}
+	frozen, thaw := context.WithCancel(d.t.Context())
+	d.kafka.fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		<-frozen.Done()
+		return nil, nil, false
+	})
+	return thaw
 }
 
 // Brokers returns the addresses of the Kafka cluster.

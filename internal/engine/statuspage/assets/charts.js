@@ -24,8 +24,8 @@ const scales = {
     const ticks = covering < 0 ? lagTicks : lagTicks.slice(0, Math.max(3, covering + 1));
     return { ticks, fraction: (value) => Math.log10(Math.max(value, 1)) / Math.log10(ticks.at(-1)[0]) };
   },
-  events: (largest) => linearScale(roundUp(Math.max(largest, 10)), formatRate),
-  backlog: (largest) => linearScale(roundUp(Math.max(largest, 10)), formatNumber),
+  events: (largest) => linearScale(roundUp(Math.max(largest, 10)), formatShort),
+  backlog: (largest) => linearScale(roundUp(Math.max(largest, 10)), formatShort),
   retained(largest) {
     let unit = 1 << 20;
     while (largest / unit > 1024) unit *= 1024;

@@ -9,6 +9,13 @@ function element(tag, text, className) {
   return node;
 }
 
+// figureCell has the heading of its column, which a narrow window shows above the figure.
+function figureCell(label, text, className = "n") {
+  const cell = element("td", text, className);
+  cell.dataset.label = label;
+  return cell;
+}
+
 function timeElement(at, now) {
   const node = element("time", formatTime(at, now));
   node.dateTime = node.title = new Date(at).toISOString();
@@ -27,8 +34,14 @@ let pressedNode = null;
 document.addEventListener("pointerdown", (event) => (pressedNode = event.button === 0 ? event.target : null));
 for (const type of ["pointerup", "pointercancel", "blur"]) window.addEventListener(type, () => (pressedNode = null));
 
+document.addEventListener("keydown", (event) => {
+  if (event.key === "Escape" || event.key === "Tab") getSelection().removeAllRanges();
+});
+
 function isSelected(node) {
   const selection = getSelection();
+  // A selection of the whole page survives updates, and holding it would leave old figures under a current headline.
+  if (selection.containsNode(byId("title"), true) && selection.containsNode(byId("lag"), true)) return false;
   return node.contains(pressedNode) || (!selection.isCollapsed && selection.containsNode(node, true));
 }
 

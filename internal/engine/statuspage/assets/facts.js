@@ -43,15 +43,16 @@ function slotFacts(status) {
   const { catalog, lag } = status;
   const slot = catalog.slot ? catalog.slot + (catalog.wal_status ? `, WAL ${catalog.wal_status}` : "") : "unknown";
   const position = (lsn) => lsn !== "0/0" && lsn; // a relay that has not streamed has none
+  const sampled = catalog.sampled_at ? `, as of ${formatTime(catalog.sampled_at, status.at)}` : ""; // older than the positions
   const unusable = ["lost", "missing"].includes(catalog.slot) && status.state !== "snapshot"; // a snapshot ends by creating it
   return [
     ["Slot", slot, unusable],
     ["Received up to", position(status.received_lsn)],
-    ["Confirmed up to", position(status.confirmed_lsn)],
+    ["Acknowledged up to", position(status.confirmed_lsn)],
     ["Not received yet", lag ? formatSize(lag.received_bytes) : "unknown"],
-    ["Not confirmed yet", lag ? formatSize(lag.confirmed_bytes) : "unknown"],
-    ["Slot last queried", catalog.sampled_at && formatTime(catalog.sampled_at, status.at)],
-    ["System, timeline", status.system_id && `${status.system_id}, ${status.timeline}`],
+    ["Not confirmed", lag ? `${formatSize(lag.confirmed_bytes)}${sampled}` : "unknown"],
+    ["System", status.system_id],
+    ["Timeline", status.timeline],
     ["Query failed", catalog.error, true],
   ];
 }

@@ -3,6 +3,8 @@
 const integerFormat = new Intl.NumberFormat("en");
 const formatNumber = (n) => integerFormat.format(Math.round(n));
 const formatRate = (n) => (n > 0 && n < 10 ? n.toFixed(1) : formatNumber(n));
+const compactFormat = new Intl.NumberFormat("en", { notation: "compact" });
+const formatShort = (n) => (n < 10000 ? formatRate(n) : compactFormat.format(n));
 const formatCount = (n, noun) => `${formatNumber(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 function formatSize(bytes) {

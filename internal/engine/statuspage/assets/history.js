@@ -40,8 +40,8 @@ function showRecentFigures(stored) {
 
 function readinessCell(minute) {
   const notReady = minute.filter((sample) => !sample.ready && !sample.standby).length;
-  if (notReady > 0) return element("td", `not for ${notReady}\u00a0s`, "bad");
-  return element("td", minute.some((sample) => sample.standby) ? "standby" : "yes");
+  if (notReady > 0) return figureCell("Ready", `not for ${notReady}\u00a0s`, "bad");
+  return figureCell("Ready", minute.some((sample) => sample.standby) ? "standby" : "yes", "");
 }
 
 function minuteRow(minute, stored) {
@@ -50,9 +50,9 @@ function minuteRow(minute, stored) {
   heading.scope = "row";
   row.append(
     heading,
-    element("td", maximum(series.lag), "n"),
-    element("td", formatNumber(minute.reduce((sum, sample) => sum + sample.events, 0)), "n"),
-    element("td", maximum(stored), "n"),
+    figureCell("Maximum lag", maximum(series.lag)),
+    figureCell("Events", formatNumber(minute.reduce((sum, sample) => sum + sample.events, 0))),
+    figureCell(stored.name, maximum(stored)),
     readinessCell(minute),
   );
   return row;

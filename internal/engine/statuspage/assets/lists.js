@@ -21,9 +21,9 @@ function topicRow(topic, totalRate) {
   name.style.setProperty("--share", totalRate ? ((100 * topic.rate) / totalRate).toFixed(1) + "%" : "0%");
   row.append(
     name,
-    element("td", topic.rate === null ? "–" : formatRate(topic.rate), "n"),
-    element("td", formatNumber(topic.waiting ?? 0), topic.stuck ? "n bad" : "n"),
-    element("td", formatNumber(topic.events), "n"),
+    figureCell("Per second", topic.rate === null ? "–" : formatRate(topic.rate)),
+    figureCell("Waiting", formatNumber(topic.waiting ?? 0), topic.stuck ? "n bad" : "n"),
+    figureCell("Total", formatNumber(topic.events)),
   );
   return row;
 }

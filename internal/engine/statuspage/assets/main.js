@@ -1,35 +1,33 @@
 // Requests /status once a second for as long as the page is open: also in the background, where the tab's icon and
 // title are still visible, and after the relay has exited, because it may be started again.
 
-const pollInterval = 1000, requestTimeout = 3000;
+const pollInterval = 1000;
 
-// The page may be served under a path prefix. A relative URL would inherit credentials, which fetch rejects.
-const directory = location.origin + location.pathname.replace(/[^/]*$/, "");
+// outdatedAfter is the age from which the page no longer presents its figures as current.
+const outdatedAfter = pollInterval + silenceLimit + 1000;
 
 let lastStatus = null;
 let lastResponseAt = Date.now(); // by the browser's wall clock, which also counts the time of a suspended computer
 let responding = true;
 
-async function request(path) {
-  const response = await fetch(directory + path, { signal: AbortSignal.timeout(requestTimeout) });
-  if (!response.ok) throw new Error(`HTTP status ${response.status}`);
-  return response;
+// resolveLinks keeps the links below a path prefix that was entered without its last slash.
+function resolveLinks() {
+  if (directory === location.origin + location.pathname) return;
+  for (const link of document.querySelectorAll("footer a")) link.href = new URL(link.getAttribute("href"), directory);
 }
 
 // followNewProcess replaces what belongs to the previous process: its counts, and the parts that it has rendered.
 async function followNewProcess(started) {
-  const page = new DOMParser().parseFromString(await (await request("")).text(), "text/html");
+  const page = new DOMParser().parseFromString(await request(""), "text/html");
   if (page.querySelector("script").textContent !== document.querySelector("script").textContent) {
     location.reload(); // another version, whose status this script may misread
   }
   for (const part of page.querySelectorAll("[data-rendered]")) byId(part.id).replaceChildren(...part.childNodes);
   Object.assign(document.body.dataset, { slot: page.body.dataset.slot, started });
+  resolveLinks();
   samples = [];
   topicTotals = [];
 }
-
-// requestStatus requests the samples that the page does not have yet.
-const requestStatus = async () => (await request(`status?since=${newestTime()}`)).json();
 
 async function currentStatus() {
   const status = await requestStatus();
@@ -70,29 +68,31 @@ function showAsOld(summary) {
   document.body.setAttribute("data-stale", "");
 }
 
-function showSilence(error) {
-  if (lastStatus?.state === "ended") { // its exit code and error explain the silence
-    showAsOld(lastStatus.summary);
-    return;
-  }
-  const lastKnown = lastStatus ? ` Last known state: ${lastStatus.summary.title}` : "";
-  showAsOld({
-    tone: "bad",
-    title: "The relay is not responding.",
-    detail: `No response for ${formatDuration(Date.now() - lastResponseAt)}.${lastKnown}`,
-    reason: `Request for /status: ${error.message}`,
-    advice: "It may have been killed, or this browser cannot reach it. This page keeps retrying. See docs/runbook.md#if-the-relay-is-not-running.",
-  });
+// describeLastState never leaves the last words of a process as the headline: another may have started and failed since.
+function describeLastState() {
+  if (!lastStatus) return "";
+  const { title, detail } = lastStatus.summary;
+  return ` Last known state: ${title}${lastStatus.exit_code ? " " + detail : ""}`;
 }
 
-// showPause is for a page that the browser has stopped or slowed down, which says nothing about the relay.
-function showPause() {
-  if (responding) showAsOld({ tone: "wait", title: "This page is out of date.", detail: "The browser has paused its updates." });
+async function showFailure(error) {
+  const failure = await describeFailure(error);
+  if (lastStatus?.exit_code) failure.reason += `\n\nThe relay's last error:\n${lastStatus.summary.reason}`;
+  showAsOld({ ...failure, detail: `No status for ${formatDuration(Date.now() - lastResponseAt)}.${describeLastState()}` });
 }
+
+// showDelay is for a page that the browser or the network holds up, which says nothing about the relay.
+function showDelay(detail) {
+  if (responding) showAsOld({ tone: "wait", title: "This page is out of date.", detail });
+}
+
+const showPause = () => showDelay("The browser has paused its updates.");
 
 async function poll() {
-  if (Date.now() - lastResponseAt > pollInterval + requestTimeout) showPause();
-  const status = await currentStatus().catch(showSilence);
+  if (Date.now() - lastResponseAt > outdatedAfter) showPause();
+  const slow = setTimeout(() => showDelay("It is waiting for a slow response."), outdatedAfter - pollInterval);
+  const status = await currentStatus().catch(showFailure);
+  clearTimeout(slow);
   responding = status !== undefined;
   if (!responding) return;
   lastStatus = status;
@@ -110,7 +110,9 @@ function pollForever() {
 
 document.addEventListener("freeze", showPause);
 document.addEventListener("visibilitychange", () => {
+  showIcon();
   if (!document.hidden && nextPoll !== null) pollForever(); // the timers of a background tab may be a minute late
 });
 byId("defaults").addEventListener("change", (event) => byId("options").classList.toggle("changed", !event.target.checked));
+resolveLinks();
 pollForever();
