@@ -50,7 +50,7 @@ func TestAnswers(t *testing.T) {
 		{"-config.print -slot.name ,", daemon.Config, []string{"# rejected: slot.name: is empty"}},
 		{"-config.print=file", daemon.Config, []string{"run outbox-relay -config.print=file"}},
 		{"-print-metrics", daemon.OK, []string{"outbox_pruner_proof_breaks_total"}},
-		{"-batch.pages 0", daemon.Config, []string{"is less than 1"}},
+		{"-batch.pages -1", daemon.Config, []string{"is less than 0"}},
 		{"-once -database.url postgres://nobody:geheim@/x?host=" + t.TempDir(), daemon.Restart, []string{"connect to PostgreSQL"}}, // the next pass of cron may help
 	}
 	for _, tt := range tests {

@@ -55,7 +55,7 @@ type Config struct {
 	// TrimPartitions deletes expired rows from partitions that have not expired yet.
 	TrimPartitions bool
 
-	BatchPages       int           // maximum pages per transaction
+	BatchPages       int           // maximum pages per transaction; 0 for a stride
 	BatchSize        int           // maximum rows per transaction; 0 for no limit
 	Pause            time.Duration // minimum delay after a transaction that deleted rows
 	ConfirmTimeout   time.Duration // how long a pass waits for the relays

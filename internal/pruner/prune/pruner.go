@@ -23,6 +23,7 @@ type Pruner struct {
 	lost *logging.Repeated
 
 	nextSearch map[string]time.Time // of the pruned positions, by table name
+	quickBatch time.Duration        // see the constant; tests change it
 
 	mu          sync.Mutex // guards status and statusIndex
 	status      Status
@@ -40,6 +41,7 @@ func New(cfg Config) *Pruner {
 		status: initialStatus(&cfg),
 
 		nextSearch: map[string]time.Time{},
+		quickBatch: quickBatch,
 	}
 	p.track(cfg.namedTargets())
 	return p

@@ -19,7 +19,7 @@ import (
 // walk deletes expired, delivered rows in physical order, which needs no index or key. Each step covers
 // the same pages of all leaves, because privileges on a table do not extend to its partitions by name.
 func (s *pass) walk(ctx context.Context, leaves []uint32) error {
-	width := max(1, s.cfg.BatchPages/max(1, len(leaves)))
+	width := s.cfg.stepWidth(len(leaves))
 	starts, planned, err := s.planByPosition(ctx, leaves, width)
 	if err == nil && !planned {
 		err = s.scan(ctx, func(ctx context.Context) (err error) {
@@ -30,18 +30,24 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 	if err != nil {
 		return err
 	}
-	pace := newPacer()
+	pace, stride := newPacer(), s.newStride()
 	defer s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = false, s.deleted, 0 })
 	var progressLog loglimit.Limiter
 	progressLog.Allow(time.Now()) // a short walk logs no progress
 	var locked, referenced error  // each keeps only the rows of its steps
-	for i, page := range starts {
+	for i := 0; i < len(starts); {
 		remaining := s.deleted * int64(len(starts)-i) / int64(max(1, i))
 		s.updateStatus(func(t *TableStatus) { t.Pruning, t.Deleted, t.Remaining = true, s.deleted, remaining })
-		pages := pageRange{leaves: leaves, from: page, to: page + width}
+		steps := stride.take(starts[i:], width)
+		pages := pageRange{leaves: leaves, from: starts[i], to: starts[i] + steps*width}
 		deletedBefore := s.deleted
-		err := s.prunePages(ctx, pages)
+		took, err := s.prunePages(ctx, pages)
 		switch {
+		case stride.retries(steps, err):
+			if err := s.pause(ctx, took); err != nil {
+				return err
+			}
+			continue
 		case isLocked(err) && locked == nil:
 			blockers := pgsession.RowBlockers(ctx, s.conn, s.table.SQL(), pages.condition(), leaves)
 			locked = blockers.Explain(fmt.Errorf("%w; another transaction holds rows locked", err))
@@ -53,9 +59,11 @@ func (s *pass) walk(ctx context.Context, leaves []uint32) error {
 		}
 		if s.deleted > deletedBefore { // prunePages has paused
 			pace = newPacer()
+			stride.adapt(steps, took)
 		} else if err := pace.step(ctx, s.pause); err != nil {
 			return err
 		}
+		i += steps
 		if progressLog.Allow(time.Now()) {
 			s.log.Info().Stringer("table", s.table.Name).Int64("deleted", s.deleted).Int64("rest_estimate", remaining).
 				Int("percent", 100*i/len(starts)).Msg("pruning")
@@ -100,8 +108,8 @@ func (p pageRange) condition() string {
 	return fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)' AND tableoid = ANY ($1)", p.from, p.to)
 }
 
-// prunePages deletes from a page range, in as many transactions as -batch.size requires.
-func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
+// prunePages deletes from a page range, in as many transactions as -batch.size requires. It returns the duration of the last one.
+func (s *pass) prunePages(ctx context.Context, pages pageRange) (time.Duration, error) {
 	sql := s.deleteSQL(pages)
 	for {
 		began := time.Now()
@@ -109,22 +117,23 @@ func (s *pass) prunePages(ctx context.Context, pages pageRange) error {
 		err := s.transact(ctx, func(ctx context.Context) error {
 			return s.conn.QueryRow(ctx, sql, pages.leaves).Scan(&deleted, &unproven)
 		})
+		took := time.Since(began)
 		if err == nil && deleted > 0 {
 			s.deleted += deleted
-			s.cfg.Metrics.observeBatch(s.table.String(), deleted, time.Since(began))
+			s.cfg.Metrics.observeBatch(s.table.String(), deleted, took)
 		}
 		// At most half of the time is spent deleting, however slow the server is, and even if it is rolled back.
 		if deleted > 0 && err == nil || hasCode(err, foreignKeyViolation) {
-			if err := s.pause(ctx, max(s.cfg.Pause, time.Since(began))); err != nil {
-				return err
+			if err := s.pause(ctx, max(s.cfg.Pause, took)); err != nil {
+				return took, err
 			}
 		}
 		if err != nil {
-			return s.deleteError(ctx, err)
+			return took, s.deleteError(ctx, err)
 		}
 		if s.cfg.BatchSize == 0 || deleted < int64(s.cfg.BatchSize) {
 			s.unproven += unproven
-			return nil
+			return took, nil
 		}
 	}
 }
@@ -163,6 +172,8 @@ func (s *pass) deleteSQL(pages pageRange) string {
 	if s.cfg.BatchSize > 0 {
 		due += fmt.Sprintf(" AND (tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %d)", s.table.SQL(), due, s.cfg.BatchSize)
 	}
+	// The proof is expensive, so it is evaluated again only if a row is left.
 	return fmt.Sprintf(`WITH gone AS (DELETE FROM %[1]s WHERE %[2]s RETURNING 1)
-		SELECT (SELECT count(*) FROM gone), (SELECT count(*) FROM %[1]s WHERE %[3]s AND NOT %[4]s)`, s.table.SQL(), due, expired, s.safe)
+		SELECT count(*), CASE WHEN count(*) = (SELECT count(*) FROM %[1]s WHERE %[5]s) THEN 0
+			ELSE (SELECT count(*) FROM %[1]s WHERE %[3]s AND NOT %[4]s) END FROM gone`, s.table.SQL(), due, expired, s.safe, pages.condition())
 }
