@@ -24,6 +24,7 @@ const (
 	latency       section = "latency"
 	slotLoss      section = "slot-loss"
 	verification  section = "verify"
+	pruning       section = "pruning"
 	sustainedRate section = "sustained"
 	databaseCost  section = "database-cost"
 	busyDatabase  section = "busy-database"
@@ -44,6 +45,7 @@ var columns = map[section][]metric{
 	latency:       {median, tail, share, first, recovery},
 	slotLoss:      {resumed, streamsAgain},
 	verification:  {verifySpeed, speed, verifyMemory},
+	pruning:       {pruneSpeed, speed, commitTail, commitTailAlone},
 	sustainedRate: {secondHalf, speed, duration, cpu, memory},
 	databaseCost:  {serverLoad, statements, walRate, memory},
 	busyDatabase:  {programLoad, backendLoad, walsenderLoad, progressVersions, median, tail, transactionRate},
@@ -241,6 +243,9 @@ func catalog() []comparison {
 		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
 		verified(long, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
 		verified(long, "verify, large table, 30 B rows", shape{rows: 10_000_000, perTxn: 1000, payload: 30, stride: 1}),
+
+		pruned("pruning, 300 B rows", shape{rows: 500_000, perTxn: 100, stride: 1}),
+		pruned("pruning, 1.5 kB rows", shape{rows: 200_000, perTxn: 100, payload: 1_500, stride: 1}),
 
 		largeComparison("large outbox", largestOutbox/10),
 		largeComparison("large outbox, ten times the rows", largestOutbox),

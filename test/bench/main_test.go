@@ -208,7 +208,7 @@ func TestEverySection(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	o, err := parse([]string{
 		"-full", "-debezium=false", "-rows=300", "-rounds=1", "-time.limit=10m", "-write",
-		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|long backlog|one table at|1% active|1% events|bulk job|ten times the rows|separate servers|split tables",
+		"-shapes", "^1 row per transaction$|beside|to 100,000 open|options|distant broker|database, polling|^500|slot lost|verify, small|pruning, 300|long backlog|one table at|1% active|1% events|bulk job|ten times the rows|separate servers|split tables",
 	}, &stderr)
 	if err != nil {
 		t.Fatal(err)

@@ -47,6 +47,10 @@ const (
 	verifySpeed  metric = "verified_rows_per_s"
 	verifyMemory metric = "verify_peak_mb"
 
+	pruneSpeed      metric = "pruned_rows_per_s"
+	commitTail      metric = "commit_p99_ms"
+	commitTailAlone metric = "commit_p99_without_pruner_ms"
+
 	buffers    metric = "outbox_buffers"
 	kafkaBytes metric = "kafka_sent_mb"
 	pause      metric = "longest_wait_ms"
@@ -100,6 +104,10 @@ var formats = map[metric]format{
 	highestLatency:   {heading: "Highest latency, s", print: significant},
 	spilled:          {heading: "Spilled, MB", print: thousands},
 
+	pruneSpeed:      {heading: "Pruned rows/s", print: rounded},
+	commitTail:      {heading: "Writers' p99, ms", print: significant},
+	commitTailAlone: {heading: "Without the pruner, ms", print: significant},
+
 	combinedCPU: {heading: "Total CPU, µs/row", print: significant},
 	relayCPU:    {heading: "Relay CPU, µs/row", print: significant},
 	capacity:    {heading: "Estimated capacity, rows/s", print: rounded},
@@ -110,7 +118,7 @@ type result map[metric]float64
 
 // String is the progress line of a run.
 func (r result) String() string {
-	for _, m := range []metric{combinedCPU, resumed, verifySpeed, serverLoad, programLoad, highestLatency, median, speed, buffers} {
+	for _, m := range []metric{combinedCPU, resumed, verifySpeed, pruneSpeed, serverLoad, programLoad, highestLatency, median, speed, buffers} {
 		if value, ok := r[m]; ok {
 			return formats[m].print(value) + " (" + formats[m].heading + ")"
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,9 +97,19 @@ func (db *database) prunerPass(ctx context.Context, j job) (cpu time.Duration, e
 	if err != nil {
 		return 0, err
 	}
+	own, err := runPruner(ctx, path, j)
+	if err != nil {
+		return 0, err
+	}
+	after, _, err := db.spent(ctx)
+	return own + after - before, err
+}
+
+// runPruner makes one pass in which every delivered row has expired, and returns the pruner's CPU time.
+func runPruner(ctx context.Context, path string, j job) (cpu time.Duration, err error) {
 	p, err := procs.Start(procs.Config{Path: path, Args: []string{
-		"-once", "-database.url", j.dsn, "-slot.name", j.slot, "-publication.name", publication, "-table.include.list", j.tables,
-		"-retention", "0s", "-pause", "0s", "-web.listen-address", "127.0.0.1:0",
+		"-once", "-database.url", j.dsn, "-slot.name", j.slot, "-publication.name", publication,
+		"-table.include.list", cmp.Or(j.tables, "public.outbox"), "-retention", "0s", "-web.listen-address", "127.0.0.1:0",
 	}})
 	if err != nil {
 		return 0, err
@@ -107,9 +118,7 @@ func (db *database) prunerPass(ctx context.Context, j job) (cpu time.Duration, e
 	if code, err := p.Wait(ctx); err != nil || code != 0 {
 		return 0, withOutput(errors.Join(err, fmt.Errorf("the pruner exited with code %d", code)), p)
 	}
-	own, ownErr := p.CPU()
-	after, _, err := db.spent(ctx)
-	return own + after - before, errors.Join(ownErr, err)
+	return p.CPU()
 }
 
 // pruner builds outbox-pruner when it is first needed.

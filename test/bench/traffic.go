@@ -129,9 +129,13 @@ func (t *traffic) delays(from int) (median, tail float64) {
 	for i := from; i < t.written; i++ {
 		all = append(all, float64(t.rows[i].arrived.Load()-t.rows[i].sent.Load())/1e6)
 	}
-	slices.Sort(all)
-	rank := func(share float64) float64 { return all[int(math.Ceil(share*float64(len(all))))-1] }
-	return rank(0.50), rank(0.99)
+	return percentile(all, 0.50), percentile(all, 0.99)
+}
+
+// percentile sorts values, which must not be empty.
+func percentile(values []float64, share float64) float64 {
+	slices.Sort(values)
+	return values[int(math.Ceil(share*float64(len(values))))-1]
 }
 
 // highestLatency is the longest time from commit to consumed, from row number from on.
