@@ -3,6 +3,7 @@ package pinnedsql
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,32 +37,44 @@ func plansOf(conn *pgconn.PgConn) *plans {
 
 // prepare returns the name of each statement, or "" for one that is not worth preparing.
 func (p *plans) prepare(ctx context.Context, conn *pgx.Conn, statements []Statement) ([]string, error) {
-	names := make([]string, len(statements))
 	if len(p.names) >= pgsession.MaxPrepared && time.Since(p.clearedAt) >= keepFor {
 		if err := p.clear(ctx); err != nil {
 			return nil, err
 		}
 	}
+	var due []string
+	for _, s := range statements {
+		known := p.names[s.SQL] != "" || slices.Contains(due, s.SQL)
+		if !known && len(p.names)+len(due) < pgsession.MaxPrepared && pgsession.Frequent(p.conn, s.SQL) {
+			due = append(due, s.SQL)
+		}
+	}
+	if err := p.add(ctx, conn, due); err != nil {
+		return nil, err
+	}
+	names := make([]string, len(statements))
 	for i, s := range statements {
-		if names[i] = p.names[s.SQL]; names[i] != "" || len(p.names) >= pgsession.MaxPrepared {
-			continue
-		}
-		if !pgsession.Frequent(p.conn, s.SQL) {
-			continue
-		}
-		p.serial++
-		names[i] = "outbox_relay_" + strconv.Itoa(p.serial)
-		// Preparing locks the statement's tables.
-		err := pgsession.Tx{Timeout: timeoutOf(ctx), LockTimeout: tableLockTimeout}.Run(ctx, conn, func(ctx context.Context) error {
-			_, err := p.conn.Prepare(ctx, names[i], s.SQL, nil)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		p.names[s.SQL] = names[i]
+		names[i] = p.names[s.SQL]
 	}
 	return names, nil
+}
+
+// add prepares statements. That locks their tables, so it needs a transaction with a lock timeout.
+func (p *plans) add(ctx context.Context, conn *pgx.Conn, statements []string) error {
+	if len(statements) == 0 {
+		return nil
+	}
+	return pgsession.Tx{Timeout: timeoutOf(ctx), LockTimeout: tableLockTimeout}.Run(ctx, conn, func(ctx context.Context) error {
+		for _, sql := range statements {
+			p.serial++
+			name := "outbox_relay_" + strconv.Itoa(p.serial)
+			if _, err := p.conn.Prepare(ctx, name, sql, nil); err != nil {
+				return err
+			}
+			p.names[sql] = name // it survives a rollback
+		}
+		return nil
+	})
 }
 
 // clear removes the statements one by one, because pgx keeps its own on the same connection.
