@@ -43,6 +43,7 @@ func (s *Session) enter(phase Phase) {
 
 func (s *Session) recordError(err error) {
 	s.LastError, s.LastReason, s.LastErrorAt = err.Error(), errclass.Reason(err), time.Now()
+	s.BeganRecovery = source.AnnouncesRecovery(err)
 }
 
 // Enter records a new phase.

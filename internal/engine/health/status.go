@@ -69,6 +69,9 @@ type Session struct {
 	WaitingForPID int32     `json:"waiting_for_pid,omitempty"`
 	WaitingForApp string    `json:"waiting_for_application,omitempty"`
 	ExitCode      int       `json:"exit_code,omitempty"`
+
+	// BeganRecovery reports that LastError only announces a slot recovery.
+	BeganRecovery bool `json:"-"`
 }
 
 // Unacked describes the events that were read and are not acknowledged.

@@ -15,7 +15,8 @@ func isOnlyWorking(v *health.Status) bool {
 	case v.OnlyProblemIs(v.Late):
 		return true
 	}
-	return v.OnlyProblemIs(v.NotStreaming) && (v.State == health.PhaseSnapshot || (v.LostSince.IsZero() && !v.Silent() && !v.Searching))
+	failed := (!v.LostSince.IsZero() && !v.BeganRecovery) || v.Silent()
+	return v.OnlyProblemIs(v.NotStreaming) && (v.State == health.PhaseSnapshot || (!failed && !v.Searching))
 }
 
 // working describes a relay whose activity proceeds. Lateness adds to that account.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
+	"github.com/outbox-relay/outbox-relay/internal/engine/source"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -116,6 +117,24 @@ func TestHistoryBeginsAfterTheFirstConnection(t *testing.T) {
 				t.Errorf("%s: the samples are %v, want %d", name, got, test.want)
 			}
 		})
+	}
+}
+
+func TestLagIsUnknownWhileEventsMayWaitUnread(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		state change
+		want  int64
+	}{
+		"idle":            {nothingQueued, 0},
+		"unread backlog":  {func(v *health.Status) { v.UnreadBacklog = true }, unknown},
+		"unreceived WAL":  {func(v *health.Status) { v.UnreceivedSince = ago(v, 10) }, unknown},
+		"polled snapshot": {polledAs(source.SendingExistingRows), unknown},
+	} {
+		var s samples
+		if s.take(noon, stillRelay(noon, test.state, nothingQueued).Status(), 0); s.latest(1)[0][1] != test.want {
+			t.Errorf("%s: the sample is %v", name, s.latest(1))
+		}
 	}
 }
 

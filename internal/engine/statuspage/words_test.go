@@ -68,6 +68,8 @@ var states = []struct {
 	}),
 		Wait, "Recovering the slot.", caughtUp + "\n" + recoveryAccount},
 	{"recovery between sessions", both(polledAs(source.RecoveringSlot), connecting), Wait, "Recovering the slot.", "Connecting to PostgreSQL.\n" + recoveryAccount},
+	{"recovery begins", both(polledAs(source.RecoveringSlot), both(retrying("other", "the slot was invalidated"), func(v *health.Status) { v.BeganRecovery = true })),
+		Wait, "Recovering the slot.", "Connecting to PostgreSQL.\n" + recoveryAccount},
 	{"recovery without Kafka", both(polledAs(source.RecoveringSlot), func(v *health.Status) { v.Kafka.Connected = false }), Bad, "Kafka is unreachable.",
 		"3 events waiting in memory, of about 42,989 in the table.\nThe relay has not finished recovering the slot. " + recoveryAccount},
 	{"first start", polledAs(source.StartingFirstTime), Wait, "Catching up at the first start.", polledFigures + "\n" + firstStartAccount},
