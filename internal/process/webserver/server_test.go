@@ -241,7 +241,7 @@ func TestStopClosesAConnectionWithoutARequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer unused.Close()
+	defer unused.Close() //nolint:errcheck // the server has closed it
 	go func() { code <- get(t, nil, "http://"+s.Addr()+"/readyz", "", "") }()
 	<-asked
 	cancel()
