@@ -220,6 +220,8 @@ func catalog() []comparison {
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).streaming)}, distantDatabaseGoals(nameRelay)...),
 		drained(databaseDelay, normal, "distant database, polling",
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).polling, pollingArgs...)}, distantDatabaseGoals(namePolling)...),
+		drained(databaseDelay, normal, "distant database, many polled rows", // so that startup hardly counts
+			shape{rows: 1_000_000, perTxn: 1000, stride: 1, who: (*lab).pollerNearAndFar}, faster(delayed(namePolling, far), namePolling, 0.5)),
 		tableRead("distant database, snapshot", "-snapshot.mode", "always"),
 		tableRead("distant database, resend", "-resend", "true", "-resend.confirm"),
 

@@ -216,6 +216,10 @@ func distantDatabase(relay func(*lab) contender, args ...string) func(*lab) []co
 	}
 }
 
+func (l *lab) pollerNearAndFar() []contender {
+	return []contender{l.polling(), l.polling().databaseAt(far)}
+}
+
 func distantDatabaseGoals(name string) (goals []goal) {
 	for _, roundTrip := range []time.Duration{near, far} {
 		goals = append(goals, faster(delayed(name, roundTrip), delayed(nameBaseline, roundTrip), 1))
