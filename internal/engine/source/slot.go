@@ -20,7 +20,8 @@ type SlotUsage struct {
 
 type slotRow struct {
 	SlotUsage
-	state SlotState
+	state    SlotState
+	complete bool // PostgreSQL lists a slot while its creation still waits for open transactions
 }
 
 // querySlot works through a pooler and needs no privilege, unlike start.Look.
@@ -29,7 +30,7 @@ func querySlot(ctx context.Context, conn *pgx.Conn, name string) (slotRow, error
 	if err != nil || slot.State == dbstate.SlotMissing {
 		return slotRow{state: SlotMissing}, err
 	}
-	row := slotRow{SlotUsage: SlotUsage{RetainedBytes: slot.RetainedBytes, XminAge: slot.XminAge}, state: SlotUsable}
+	row := slotRow{SlotUsage: SlotUsage{RetainedBytes: slot.RetainedBytes, XminAge: slot.XminAge}, state: SlotUsable, complete: slot.ConfirmedFlushLSN != 0}
 	if slot.State == dbstate.SlotLost {
 		row.state = SlotLost
 	}
