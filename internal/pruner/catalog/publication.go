@@ -159,8 +159,8 @@ func (p *Publication) Covers(t *Table, layout *Layout) (Coverage, error) {
 			"publication %q excludes %s, so delivery cannot be proven; remove the table from its EXCEPT list", p.name, t.Name)
 	case !named || !sent:
 		return c, errclass.Configuration.Problem(repair.ReasonPublicationShape, "publication %q does not include %s, so delivery cannot be proven; "+
-			"set %s to the relay's publication, or %s",
-			p.name, t.Name, repair.Option("publication.name"), repair.Either("run outbox-relay with -setup", repair.RunSetup()))
+			"set %s to the relay's publication, %s, or %s",
+			p.name, t.Name, repair.Option("publication.name"), repair.ApplyMigration(), repair.Either("run outbox-relay with -setup", repair.RunSetup()))
 	case !p.row.isSet("pubinsert"):
 		return c, start.NoInserts(p.name)
 	}

@@ -68,8 +68,8 @@ func (s *pass) stateError(do string, err error) error {
 	switch {
 	case hasCode(err, "42P01"): // undefined_table
 		return errclass.Configuration.Problem("state", "%w", repair.SQL(
-			fmt.Errorf("%w; set %s, %s, or create the table. %s",
-				err, repair.Option("state.table"), repair.Either("run outbox-relay with -setup", repair.RunSetup()), repair.StateTableHazard),
+			fmt.Errorf("%w; set %s, %s, %s, or create the table. %s",
+				err, repair.Option("state.table"), repair.ApplyMigration(), repair.Either("run outbox-relay with -setup", repair.RunSetup()), repair.StateTableHazard),
 			append([]string{install.CreateStateSQL(s.cfg.State)}, grants...)...))
 	case isRowSecurity(err):
 		return errclass.Configuration.Problem("state", "%w", repair.SQL(err, progress.DisableRowSecuritySQL(s.cfg.State)))
