@@ -82,7 +82,8 @@ func (l *lab) run(t *testing.T, batch []configuration) []*trial {
 func (l *lab) startDebezium(ctx context.Context, t *testing.T, trials []*trial) *debezium.Worker {
 	t.Helper()
 	worker, err := debezium.Start(ctx, debezium.Config{Bootstrap: l.theirs.Bootstrap(), Dir: t.TempDir(), JVMFlags: debezium.Brief, Settings: map[string]string{
-		"producer.buffer.memory": "8388608", // each connector has a producer
+		"producer.enable.idempotence": "true",    // Connect turns it off, so that a retry duplicates records
+		"producer.buffer.memory":      "8388608", // each connector has a producer
 	}})
 	if err != nil {
 		t.Fatal(err)
