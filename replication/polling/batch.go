@@ -5,22 +5,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
-// backlogFactor is how many times the usual number of rows one read of a backlog may request. Each read costs a
-// round trip, which takes longer than its rows do if the database is distant.
-const backlogFactor = 8
-
 // batch buffers the rows of one read, because none may be sent before the read has committed.
 type batch struct {
-	maxRows  int // outside a backlog
+	maxRows  int
 	maxBytes int
-	// mayGrow allows reads beyond maxRows. Such a read can time out where small rows are followed by very large
-	// ones. So a session must first have stored some progress, or each one would fail at the same place.
-	mayGrow bool
 
 	limit    int // rows to request
 	columns  int
 	position int  // index of the position column
-	size     int  // of the values, in bytes; it outlasts release
 	cut      bool // rows were dropped for lack of room
 
 	data      []byte
@@ -28,24 +20,15 @@ type batch struct {
 	positions []int64
 }
 
-// reset prepares the next read.
+// reset prepares the next read. It requests no more rows than last fitted, because the server
+// would send the others in vain.
 func (b *batch) reset(columns, position int) {
-	b.limit = b.nextLimit()
-	b.columns, b.position, b.size, b.cut = columns, position, 0, false
-	b.data, b.lengths, b.positions = b.data[:0], b.lengths[:0], b.positions[:0]
-}
-
-// nextLimit requests no more rows than are likely to fit, because the server would send the others in vain.
-func (b *batch) nextLimit() int {
+	b.limit = min(2*b.limit, b.maxRows)
 	if b.cut {
-		return b.rows()
+		b.limit = b.rows()
 	}
-	most := b.maxRows
-	if b.mayGrow && b.full() {
-		room := b.maxBytes - b.maxBytes/16 // for rows that are a little larger
-		most = min(backlogFactor*b.maxRows, max(b.rows(), room/(b.size/b.rows())))
-	}
-	return min(2*b.limit, most)
+	b.columns, b.position, b.cut = columns, position, false
+	b.data, b.lengths, b.positions = b.data[:0], b.lengths[:0], b.positions[:0]
 }
 
 // release frees a buffer that a large row has grown.
@@ -66,11 +49,11 @@ func (b *batch) add(values [][]byte) error {
 	for _, v := range values {
 		size += len(v)
 	}
-	if b.rows() > 0 && position != b.last() && b.size+size > b.maxBytes {
+	if b.rows() > 0 && position != b.last() && len(b.data)+size > b.maxBytes {
 		b.cut = true
 		return nil
 	}
-	b.positions, b.size = append(b.positions, position), b.size+size
+	b.positions = append(b.positions, position)
 	for _, v := range values {
 		b.data = append(b.data, v...)
 		if v == nil {
