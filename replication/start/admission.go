@@ -12,7 +12,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
@@ -27,7 +26,10 @@ type Admission struct {
 	accepted atomic.Pointer[tableSet]
 	atStart  tableSet // the first value of accepted
 	choice   atomic.Pointer[error]
-	due      atomic.Bool // see SnapshotDue
+	due      atomic.Pointer[[]uint32]
+	// departed has the OIDs of the tables that are no longer published outboxes. Their events pass, but they are not
+	// accepted, so the relay asks about their rows if they return.
+	departed sync.Map
 	stored   atomic.Bool // the record needs no write
 
 	reviewing sync.Mutex // guards the rest
@@ -57,7 +59,8 @@ func (a *Admission) Joined(table uint32) bool { return a.atStart != nil && !a.at
 // Accepts reports whether a table's events may be sent. If not, a Review may change that.
 func (a *Admission) Accepts(table uint32) bool {
 	accepted := a.accepted.Load()
-	return accepted == nil || (*accepted)[table] || a.cfg.skipsRows()
+	_, departed := a.departed.Load(table)
+	return accepted == nil || (*accepted)[table] || departed || a.cfg.skipsRows()
 }
 
 // NeedsReview reports whether a Review could change anything, if the catalog has these tables.
@@ -78,8 +81,14 @@ func (a *Admission) Choice() error {
 	return nil
 }
 
-// SnapshotDue reports that a new start would send those rows.
-func (a *Admission) SnapshotDue() bool { return a.due.Load() }
+// Due returns those tables if a new start would send their rows, and otherwise nil. The writers
+// that were open when such a table was published have ended.
+func (a *Admission) Due() []uint32 {
+	if due := a.due.Load(); due != nil {
+		return *due
+	}
+	return nil
+}
 
 // Review accepts the tables that it can. streamed is a table at whose row the stream waits, or 0. Only that table is then searched.
 // If it is no longer a published outbox, as after it was dropped, it has no rows to ask about.
@@ -103,8 +112,8 @@ func (a *Admission) Review(ctx context.Context, conn *pgx.Conn, streamed uint32)
 	}
 	accepted := a.recorded(f, &record)
 	undecided := slices.DeleteFunc(f.published(), func(t Table) bool { return accepted[t.OID] })
-	if streamed != 0 && !slices.Contains(oidsOf(undecided), streamed) {
-		accepted[streamed] = true
+	if streamed != 0 && !accepted[streamed] && !slices.Contains(oidsOf(undecided), streamed) {
+		a.departed.Store(streamed, true)
 	} else {
 		err = a.search(ctx, conn, f, undecided, streamed, accepted)
 	}
@@ -179,18 +188,10 @@ func (a *Admission) writersEnded(ctx context.Context, conn *pgx.Conn, f *Facts, 
 	if a.writers[table] == nil {
 		a.writers[table] = new(cursor.WriterWait)
 	}
-	for deadline := time.Now().Add(grace); ; {
-		ended, err := a.writers[table].Ended(ctx, conn, []uint32{table})
-		if err != nil || ended || !time.Now().Before(deadline) {
-			return ended, err
-		}
-		if err := backoff.Sleep(ctx, writersInterval); err != nil {
-			return false, err
-		}
-	}
+	return awaitBriefly(ctx, conn, a.writers[table], []uint32{table}, grace)
 }
 
-// ask updates Choice and SnapshotDue.
+// ask updates Choice and Due.
 func (a *Admission) ask(f *Facts, tables []Table, accepted tableSet, record *progress.SlotRecord) {
 	var all lackingRows
 	for _, t := range tables {
@@ -198,7 +199,11 @@ func (a *Admission) ask(f *Facts, tables []Table, accepted tableSet, record *pro
 			all = lackingRows{tables: append(all.tables, lacking.tables...), unsearched: cmp.Or(all.unsearched, lacking.unsearched)}
 		}
 	}
-	a.due.Store(all.areDue(a.cfg) && record.Writable)
+	var due []uint32
+	if all.areDue(a.cfg) && record.Writable {
+		due = oidsOf(all.tables)
+	}
+	a.due.Store(&due)
 	if all.tables == nil {
 		a.choice.Store(nil)
 	} else {

@@ -264,3 +264,30 @@ func TestRejectedSnapshotOfAJoiningTableDoesNotStopTheOthers(t *testing.T) {
 	r.relay.AwaitReady(t)
 	r.RequireDelivered()
 }
+
+func TestOpenWriterOfAJoiningTableDoesNotStopTheOthersBeforeItsSnapshot(t *testing.T) {
+	t.Parallel()
+	r := withOlderLateRow(t)
+	commit := r.openLateWriter()
+	r.relay = r.Relay("-snapshot.mode=initial").Listening(t)
+	r.awaitLog(0, snapshotPostponed)
+	r.awaitFirstTable()
+	r.requireNoLateEvent()
+
+	commit()
+	r.AwaitDelivery()
+	r.RequireDelivered()
+}
+
+func TestUnpublishingAWithheldTableFreesTheSlotAndIsNoChoice(t *testing.T) {
+	t.Parallel()
+	r := withOlderLateRow(t)
+	r.relay = r.Relay().Streaming(t)
+	r.awaitFirstTable()
+	r.relay.AwaitRed(t, deployment.Timeout, joiningChoice...)
+
+	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE late.outbox`)
+	deployment.DB(r.Server).AwaitConfirmed(t, "outbox_relay", nil)
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	r.relay.AwaitRed(t, deployment.Timeout, joiningChoice...)
+}

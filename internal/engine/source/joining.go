@@ -52,10 +52,10 @@ func (j *joiningTables) settled(acked pglogrepl.LSN) pglogrepl.LSN {
 	return acked
 }
 
-// firstMissingFrom returns a withheld table that is not among the outboxes, as after it was dropped, or 0.
+// firstMissingFrom returns a withheld table that is not among the published outboxes, as after it was dropped, or 0.
 func (j *joiningTables) firstMissingFrom(tables []start.Table) uint32 {
 	for _, e := range j.withheldEvents() {
-		if !slices.ContainsFunc(tables, func(t start.Table) bool { return t.Chosen && t.OID == e.table }) {
+		if !slices.ContainsFunc(tables, func(t start.Table) bool { return t.Chosen && t.Published && t.OID == e.table }) {
 			return e.table
 		}
 	}
@@ -72,7 +72,7 @@ func (j *joiningTables) problem() error {
 
 // obstacle returns what keeps the existing rows of a table from being sent, or nil.
 func (j *joiningTables) obstacle() error {
-	if j.SnapshotDue() {
+	if j.Due() != nil {
 		return cmp.Or(j.snapshots.postponed(), errTableAccepted)
 	}
 	return j.Choice()
@@ -126,11 +126,13 @@ func (s *stream) reviewTables(ctx context.Context) {
 				}
 			}
 		}
-		if (j.SnapshotDue() && j.snapshots.postponed() == nil) || slices.ContainsFunc(j.withheldEvents(), func(e withheldEvent) bool { return j.Accepts(e.table) }) {
+		due := j.Due()
+		if (due != nil && j.snapshots.postponed() == nil) || slices.ContainsFunc(j.withheldEvents(), func(e withheldEvent) bool { return j.Accepts(e.table) }) {
+			j.snapshots.examined.Store(&due)
 			s.consumer.Abort(errTableAccepted) // draining would let a missing topic stop all others
 			return
 		}
-		if choice := j.Choice(); errorText(choice) != logged && !j.SnapshotDue() {
+		if choice := j.Choice(); errorText(choice) != logged && due == nil {
 			if logged = errorText(choice); choice != nil {
 				s.report.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).
 					Msg("the events of a table wait for a choice about its existing rows")

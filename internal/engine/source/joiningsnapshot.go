@@ -8,11 +8,12 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/base/background"
 	"github.com/outbox-relay/outbox-relay/internal/base/backoff"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
-	"github.com/outbox-relay/outbox-relay/internal/progress/pinnedsql"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
+	"github.com/outbox-relay/outbox-relay/replication/start"
 )
 
-// Nothing is streamed during the snapshot of a table that has joined. So if Kafka is available, but rejects that
-// table's records, as for a missing topic, the relay postpones the snapshot and streams the other tables meanwhile.
+// Nothing is streamed during the snapshot of a table that has joined. So if it must wait for an open writer, or if Kafka is available
+// but rejects that table's records, as for a missing topic, the relay postpones the snapshot and streams the other tables meanwhile.
 
 // maxRejection outlasts the creation of a topic and the election of a leader.
 const maxRejection = 10 * time.Second
@@ -29,7 +30,17 @@ type postponement struct {
 
 // joiningSnapshots keeps the postponement from one session to the next. It is safe for concurrent use.
 type joiningSnapshots struct {
-	last atomic.Pointer[postponement]
+	last     atomic.Pointer[postponement]
+	examined atomic.Pointer[[]uint32] // see start.Config.JoiningExamined
+}
+
+// configure tells a start what the earlier sessions have found.
+func (j *joiningSnapshots) configure(cfg start.Config) start.Config {
+	cfg.JoiningPostponed = j.postponed() != nil
+	if examined := j.examined.Swap(nil); examined != nil {
+		cfg.JoiningExamined = *examined
+	}
+	return cfg
 }
 
 // postponed returns why no snapshot of a table that has joined may begin yet, or nil.
@@ -42,8 +53,8 @@ func (j *joiningSnapshots) postponed() error {
 }
 
 func (p *postponement) problem() error {
-	return errclass.Transient.Problem(pinnedsql.ReasonChanged, "the snapshot of a new outbox table is postponed until %s, or until the relay is restarted. "+
-		"That table's events wait in the slot, while the other tables are streamed. Kafka has rejected its records: %s",
+	return errclass.Transient.Problem(progress.AboutExistingRows, "the snapshot of a new outbox table is postponed until %s, or until the relay is restarted. "+
+		"That table's events wait in the slot, while the other tables are streamed. The cause: %s",
 		p.until.UTC().Format(time.RFC3339), p.cause)
 }
 
@@ -52,7 +63,7 @@ func (j *joiningSnapshots) watch(ctx context.Context, c Consumer) (stop func()) 
 	return background.Start(ctx, func(ctx context.Context) {
 		for backoff.Sleep(ctx, reviewInterval) == nil {
 			if since, cause := c.Rejection(); !since.IsZero() && time.Since(since) >= maxRejection {
-				c.Abort(j.postpone(cause))
+				c.Abort(j.postpone("Kafka has rejected its records: " + cause))
 				return
 			}
 		}
