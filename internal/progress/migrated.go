@@ -82,6 +82,21 @@ func (s Store) findUnused(ctx context.Context, conn *pgx.Conn, c *Config, public
 	return relays[0].Name, nil
 }
 
+// AwaitsRelay reports that a migration has written rows for a first start, and that this relay has used none. Unlike
+// FindUnused, it needs only SELECT, and does not tell whether the relay may take them over.
+func (s Store) AwaitsRelay(ctx context.Context, conn *pgx.Conn) (awaits bool, _ error) {
+	access, err := ReadAccess(ctx, conn, s.Table, "")
+	if err != nil || !access.canReadState() {
+		return false, err
+	}
+	err = conn.QueryRow(ctx, s.fill(`SELECT (bool_or(waits) AND NOT bool_or(`+relaySQL+` = $1 AND NOT waits)) IS true
+		FROM $progress, LATERAL (SELECT (fresh AND `+unusedRowSQL+` AND state ? 'migration') IS true AS waits) w`), s.Relay).Scan(&awaits)
+	if err != nil {
+		return false, fmt.Errorf("look for the rows of a migration in %s: %w", s.Table, err)
+	}
+	return awaits, nil
+}
+
 // A relay that has a slot drains it before it polls, unless its first start is proven. The migration has looked for a slot of another name.
 const takeOverSQL = `UPDATE $progress SET name = $2::text || substr(name, length($1::text) + 1),
 		mode = CASE WHEN start_position IS NULL AND EXISTS (SELECT FROM pg_catalog.pg_replication_slots
@@ -106,6 +121,16 @@ func (s Store) TakeOver(ctx context.Context, conn *pgx.Conn, unused string) (tak
 // The progress table must be migrated.
 func (s Store) PrintedName(ctx context.Context, conn *pgx.Conn) (name string, _ error) {
 	err := conn.QueryRow(ctx, s.fill(`SELECT coalesce(min(`+printedSlotSQL+`), $1) FROM $progress WHERE `+relaySQL+` = $1`), s.Relay).Scan(&name)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", s.Table, err)
+	}
+	return name, nil
+}
+
+// TakenOverBy is the reverse of PrintedName: it returns the relay whose migrations were printed with this name, or "".
+// The progress table must be migrated.
+func (s Store) TakenOverBy(ctx context.Context, conn *pgx.Conn) (name string, _ error) {
+	err := conn.QueryRow(ctx, s.fill(`SELECT coalesce(min(`+relaySQL+`), '') FROM $progress WHERE `+printedSlotSQL+` = $1`), s.Relay).Scan(&name)
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", s.Table, err)
 	}

@@ -37,6 +37,7 @@ type peer struct {
 }
 
 // A slot's row does not name the outboxes, so the mark in their comments identifies its relay.
+// A migration's mark has the name with which it was printed.
 const peersSQL = `SELECT relay, array_agg(DISTINCT name), bool_or(version > 0),
 		bool_or(s.active IS true OR (mode = 'polling' AND lease_until > clock_timestamp() AND isfinite(lease_until))),
 		bool_or(s.slot_name IS NOT NULL),
@@ -45,7 +46,8 @@ const peersSQL = `SELECT relay, array_agg(DISTINCT name), bool_or(version > 0),
 	FROM $progress CROSS JOIN split_part(name, ':', 1) relay
 		LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = relay AND s.database = current_database()
 	WHERE relay = $1 OR outbox::oid = ANY ($2::oid[]) OR (name <> relay AND EXISTS (
-		SELECT FROM unnest($2::oid[]) t WHERE strpos(obj_description(t, 'pg_class'), format($3::text, relay)) > 0))
+		SELECT FROM unnest($2::oid[]) t WHERE strpos(obj_description(t, 'pg_class'), format($3::text, relay)) > 0
+			OR strpos(obj_description(t, 'pg_class'), format($3::text, coalesce(` + printedSlotSQL + `, relay))) > 0))
 	GROUP BY relay ORDER BY relay`
 
 // ReadPeers finds the relays of some outboxes. A progress table that is unreadable or not migrated shows none.

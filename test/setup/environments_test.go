@@ -192,6 +192,36 @@ func TestLaterMigrations(t *testing.T) {
 	r.awaitEvents(3, 3)
 }
 
+// The configuration file keeps the slot.name of the first migration, and the relay has overridden it.
+func TestLaterMigrationFindsTheRelayThatTookOver(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]string{"new outbox": "", "without a position": connectorsOutbox} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, before)
+			r.migrate(asStaging)
+			relay := r.start(r.command)
+			r.awaitStream()
+			relay.Stop(t)
+			if later := r.print(asStaging); !strings.Contains(later, "Nothing to do") {
+				t.Errorf("the migration sets up a second relay:\n%s", later)
+			}
+
+			const third = " -slot.name third"
+			if out, err := r.shell(r.command + third + " -print-ddl=migration"); err == nil || !strings.Contains(out, r.db.Name) {
+				t.Errorf("want a refusal that names the relay, got %v:\n%s", err, out)
+			}
+			r.migrate(third + " -publication.name third")
+
+			r.command += " -table.include.list public.outbox,b.outbox"
+			r.migrate(asStaging)
+			r.exec(writeSQL("b.outbox", 1, 1))
+			r.start(r.command)
+			r.awaitEvents(1, 1)
+		})
+	}
+}
+
 // A new database runs both migrations before any relay has started.
 func TestLaterMigrationAddsSlotRecovery(t *testing.T) {
 	t.Parallel()
@@ -249,21 +279,66 @@ func TestMigrationCreatesTheSlotForWritersThatDelete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	createSlot := regexp.MustCompile(`(?m)^SELECT pg_create_logical_replication_slot[^;]*;`).Find(page)
-	if createSlot == nil {
+	createSlot := string(regexp.MustCompile("(?m)^SELECT pg_create_logical_replication_slot[^`]*").Find(page))
+	if createSlot == "" {
 		t.Fatal("docs/setup.md has no migration that creates the slot")
 	}
+	prepare := func(t *testing.T, options string) *rig {
+		t.Helper()
+		t.Parallel()
+		r := newRig(t, "")
+		r.command += options
+		r.migrate(asStaging)
+		r.exec(createSlot)
+		r.exec(createSlot) // as where the slot exists already
+		r.exec(writeSQL("outbox", 1, 3) + "; DELETE FROM outbox WHERE payload::text <> '2'")
+		return r
+	}
 	for _, options := range []string{"", " -slot.recover=false"} {
-		t.Run("options"+options, func(t *testing.T) {
-			t.Parallel()
-			r := newRig(t, "")
-			r.command += options
-			r.migrate(asStaging)
-			r.exec(string(createSlot))
-			r.exec(string(createSlot)) // as where the slot exists already
-			r.exec(writeSQL("outbox", 1, 3) + "; DELETE FROM outbox")
+		t.Run("in order"+options, func(t *testing.T) {
+			r := prepare(t, options)
 			r.start(r.command)
 			r.awaitEvents(1, 3)
+		})
+		t.Run("lost slot"+options, func(t *testing.T) {
+			r := prepare(t, options)
+			r.exec("DELETE FROM outbox; SELECT pg_drop_replication_slot(current_database())")
+			r.requireRefusal("", 3, "events may be missing")
+		})
+	}
+}
+
+func TestIndexMigrationLeavesOutAnOutboxThatGetsNoPosition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, connectorsOutbox)
+	index := r.mustShell(r.command + " -print-ddl=index 2>/dev/null")
+	r.migrate("")
+	r.exec(index)
+}
+
+func TestRefusalNamesTheIndexOfAnInterruptedMigration(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
+	r.migrate(" -mode polling")
+	r.exec("UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'outbox_position_idx'::regclass")
+	r.requireRefusal(" -mode polling", 2, "DROP INDEX CONCURRENTLY", "outbox_position_idx")
+}
+
+func TestPrunerWaitsForTheRelayOfAMigration(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]string{"new outbox": "", "without a position": connectorsOutbox} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, before)
+			r.migrate(asStaging)
+			check := proctest.Build(t, procs.PrunerPackage) + ` -database.url "$DATABASE_URL" -check -slot.name ` + r.db.Name
+			if out, err := r.shell(check); err != nil || !strings.Contains(out, "start the relay") {
+				t.Errorf("before the first start: %v\n%s", err, out)
+			}
+			r.exec("UPDATE outbox_relay SET version = 1")
+			if out, err := r.shell(check); err == nil || !strings.Contains(out, "events may be missing") {
+				t.Errorf("after another relay has used the rows: %v\n%s", err, out)
+			}
 		})
 	}
 }

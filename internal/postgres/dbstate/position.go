@@ -180,6 +180,8 @@ func (t *Table) Explain(d Defect, role string) error {
 		cause := fmt.Errorf("%s has no valid index on %s, so every poll would scan the table", t.Name, p.Column)
 		if t.Kind == Partitioned {
 			cause = fmt.Errorf("%w; writers of a partitioned table wait while it is indexed", cause)
+		} else if p.InvalidIndex != "" {
+			cause = fmt.Errorf("%w; unless it is still being built, remove the invalid one with DROP INDEX CONCURRENTLY %s", cause, p.InvalidIndex)
 		}
 		return repair.SQLOrSetup(repair.PreparesTable, cause, repair.CreateIndex(t.SQL(), p.Column, t.Kind == Partitioned))
 	}

@@ -25,6 +25,7 @@ type view struct {
 	// These are read only if the proof of some table depends on a slot.
 	wal     catalog.WAL
 	slots   map[string]*catalog.Slot
+	awaited map[string]bool // relays without a slot, for which a migration's rows may be waiting
 	slotErr error
 
 	// These are read by viewCatalog.
@@ -51,7 +52,7 @@ func (v *view) usesPublication(relay string, t *catalog.Table) bool {
 
 // viewRelays reads the progress rows, then the WAL position, and then the slots, as proof.Sighting requires.
 func (r *round) viewRelays(ctx context.Context, stamp bool) (*view, error) {
-	v := &view{tracking: map[string]bool{}}
+	v := &view{tracking: map[string]bool{}, awaited: map[string]bool{}}
 	relays := r.cfg.names()
 	err := r.transact(ctx, func(ctx context.Context) (err error) {
 		if v.server, err = catalog.ReadServer(ctx, r.conn); err != nil {
@@ -74,6 +75,11 @@ func (r *round) viewRelays(ctx context.Context, stamp bool) (*view, error) {
 	}
 	if len(slots) > 0 {
 		v.slotErr = r.viewSlots(ctx, v, slots, stamp)
+	}
+	for _, relay := range slots {
+		if v.slotErr == nil && v.slots[relay] == nil {
+			v.awaited[relay], v.slotErr = query(ctx, &r.session, progress.Store{Table: r.cfg.Progress.Table, Relay: relay}.AwaitsRelay)
+		}
 	}
 	return v, nil
 }
@@ -161,7 +167,7 @@ func (s *pass) sight(v *view) (map[string]proof.Sighting, error) {
 				s.table.Name, relay.Name, repair.RunSetupWithSameOptions())
 		case v.slotErr != nil:
 			return nil, v.slotErr
-		case slot == nil && hasRow && row.Fresh:
+		case slot == nil && hasRow && row.Fresh, v.awaited[relay.Name]:
 			return nil, errclass.Transient.Problem(reasonNotStarted,
 				"relay %s has no replication slot and has recorded no progress, so no rows are deleted; start the relay", relay.Name)
 		}

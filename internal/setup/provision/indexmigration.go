@@ -49,6 +49,7 @@ func IndexMigrationFor(ctx context.Context, conn *pgx.Conn, c *Config) (Migratio
 		switch {
 		case err != nil:
 			return Migration{}, err
+		case !t.hasPosition() && !c.AddPosition: // MigrationFor adds none
 		case t.Position.Indexed && !exists: // it has one of its own, such as the primary key
 		case t.partitioned():
 			for _, m := range slices.DeleteFunc(slices.Clone(t.Members), func(m dbstate.Member) bool { return m.Virtual }) {
@@ -70,7 +71,7 @@ func IndexMigrationFor(ctx context.Context, conn *pgx.Conn, c *Config) (Migratio
 
 func indexMigration(statements []string) Migration {
 	if len(statements) == 0 {
-		return emptyMigration("every outbox has an index on its position")
+		return emptyMigration("no outbox lacks an index that these options need")
 	}
 	migration := Migration{SQL: indexHeader + joinStatements(statements)}
 	if len(statements) > 1 {
