@@ -170,7 +170,11 @@ func TestAdviceForASecondRelay(t *testing.T) {
 		{name: "shared publication in a migration", sql: numberedOutbox, commit: func(f *follower) {
 			f.stopRelay(f.runRelay())
 			f.configure(newName)
+			refusal, _ := f.relayCommand("-print-ddl=migration")
+			f.find(refusal, "second relay .* must not .*-publication.name")
+			f.configure("slot.create=true") // to get the migration that another database would print
 			migrate(f.world)
+			f.configure("slot.create=false")
 			f.writeSome()
 			f.paste(printed.Choice(f.t, f.requireFailure(), "second relay"))
 		}},
