@@ -114,3 +114,19 @@ func TestStopDuringAPollersSnapshotAnnouncesDuplicates(t *testing.T) {
 	relay.Await(t, 0, "snapshot complete: all of its events are acknowledged")
 	relay.Stop(t)
 }
+
+func TestStartThatCannotReadTheTableDoesNotCompleteItsSnapshot(t *testing.T) {
+	t.Parallel()
+	d := deployment.Recommended(t, deployment.Config{FakeKafka: true, Options: []string{"snapshot.mode=initial"}})
+	d.Exec(`INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+		SELECT $1, n, 'waiting', '{}' FROM generate_series(1, 20000) n`, d.AggregateType("public"))
+	const inSnapshotSQL = `SELECT coalesce(bool_or(done > 0 AND state -> 'in_snapshot' = 'true'), false) FROM outbox_relay`
+	slow := d.Relay("-max.queue.size=100", "-linger.ms=100")
+	d.Await(inSnapshotSQL)
+	slow.Stop(t)
+
+	d.Relay("-table.fields.additional.placement=missing:header").MustEnd(t, 2, "missing")
+	if !deployment.Query[bool](d, inSnapshotSQL) {
+		t.Error("the snapshot counts as complete")
+	}
+}

@@ -41,7 +41,7 @@ func Evaluate(s Status, maxAge time.Duration) Status {
 	if !s.Ready && s.Activity != nil && s.NotStreaming != s.Activity.String() {
 		s.NotReady += "\nthe relay is " + s.Activity.String()
 	}
-	s.NotAvailable = s.availabilityProblem()
+	s.NotAvailable = s.availabilityProblem(maxAge)
 	s.Available = s.NotAvailable == ""
 	s.markStuckTopics()
 	return s
@@ -57,9 +57,13 @@ func (s *Status) lateProblem(maxAge time.Duration) string {
 	if age := s.age(s.Unacked.Oldest); age > maxAge {
 		return fmt.Sprintf("the oldest unacknowledged event was committed %s ago (ready.max-age is %s)", age.Round(time.Millisecond), maxAge)
 	}
-	// The rows of a snapshot have no age, and the new events behind them are not read.
+	return s.longSnapshotProblem(maxAge)
+}
+
+// longSnapshotProblem is lateProblem for a polled snapshot. Its rows have no age, and the new events after them are not read yet.
+func (s *Status) longSnapshotProblem(maxAge time.Duration) string {
 	if a := s.Activity; a != nil && a.Kind == source.SendingExistingRows && s.State == PhaseStreaming && s.age(a.Since) > maxAge {
-		return fmt.Sprintf("new events have been waiting for up to %s (ready.max-age is %s)", s.age(a.Since).Round(time.Second), maxAge)
+		return fmt.Sprintf("new events may have been waiting for up to %s (ready.max-age is %s)", s.age(a.Since).Round(time.Second), maxAge)
 	}
 	return ""
 }

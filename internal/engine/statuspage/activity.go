@@ -52,6 +52,10 @@ func account(a *source.Activity) string {
 }
 
 func nextStep(a *source.Activity) string {
+	if a.CaughtUp {
+		return sentences(`The relay logs "mode changed" when it switches to the slot. If that takes long, end the transaction that its warnings name.`,
+			runbookLongTransaction.see())
+	}
 	switch a.Kind {
 	case source.SendingExistingRows:
 		return sentences(`Leave the relay running until it logs "snapshot complete", because a restart can begin the snapshot again.`, existingRows.see())
