@@ -31,6 +31,7 @@ const (
 	drainShard
 	dropDrainedShards
 	setUpOneSlot
+	startOnOneSlot
 )
 
 func shardSuffix(index int) string { return fmt.Sprintf("_%d_of_%d", index, shardCount) }
@@ -107,7 +108,7 @@ func (d *deployment) finishMigration(t *testing.T) {
 		d.Exec(t, "DROP PUBLICATION outbox_relay"+shardSuffix(index))
 	}
 	d.relay(t, current(t), strings.Fields(d.migrationOptions(t, setUpOneSlot))...).MustEnd(t, 0)
-	d.relay(t, current(t)).Streaming(t).AwaitReady(t)
+	d.relay(t, current(t), strings.Fields(d.migrationOptions(t, startOnOneSlot))...).Streaming(t).AwaitReady(t)
 	d.requireSlots(t, d.slot)
 }
 
