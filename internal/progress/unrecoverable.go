@@ -32,7 +32,7 @@ func (s Store) Unrecoverable(row *Row, cause RecoveryCause, found Obstacle) erro
 	case row.State.Unchecked != nil:
 		procedure = recoverByPolling(repair.Run(sendRemaining, s.acceptUncheckedSQL(row)))
 	default:
-		procedure = recoverByPolling(repair.Run(sendRemaining, s.acceptAllSQL(cause)))
+		procedure = recoverByPolling(repair.Run(sendRemaining, s.toPollingSQL(cause)))
 	}
 	procedure.Cause = errclass.Human.Problem(string(label), "replication slot %q %s, and automatic recovery could miss events", s.Relay, causeText[cause])
 	details := []string{"Reason: " + found.Reason}
