@@ -274,12 +274,12 @@ func (l *lab) startFloor(name string) starter {
 // startRelay runs a relay with its defaults, apart from where it reads and writes, and more.
 func startRelay(program string, more ...string) starter {
 	return func(_ context.Context, j job) (*procs.Proc, error) {
-		return procs.Start(procs.Config{Path: program, Args: append([]string{
+		return procs.Start(procs.Config{Path: program, Args: slices.Concat([]string{
 			"-database.url", j.dsn, "-slot.name", j.slot, "-publication.name", publication,
 			"-publication.autocreate.mode", "disabled", "-table.include.list", cmp.Or(j.tables, "public.outbox"),
 			"-bootstrap.servers", j.bootstrap, "-route.topic.replacement", j.prefix + "${routedByValue}",
 			"-web.listen-address", "127.0.0.1:0", "-log.format", "json",
-		}, more...)})
+		}, j.relayArgs, more)})
 	}
 }
 

@@ -26,7 +26,8 @@ type job struct {
 	tables    string   // the value of -table.include.list, if there are several
 	rows      int
 	payload   int
-	dir       string // for files; a contender that is restarted finds them there
+	dir       string   // for files; a contender that is restarted finds them there
+	relayArgs []string // that every relay needs for this slot
 }
 
 func (j job) transactionalID() string { return j.slot }
@@ -36,6 +37,10 @@ func (l *lab) withJob(ctx context.Context, db *database, s shape, c contender, d
 	return l.withTopics(ctx, db, s, c, func(j job) (result, error) {
 		if err := db.createSlot(ctx, j.slot, c.needs); err != nil {
 			return nil, err
+		}
+		// Without a choice, a relay would first search a slot that no relay has used for the rows of the table.
+		if c.needs == forStreaming {
+			j.relayArgs = []string{"-snapshot.mode", "no_data"}
 		}
 		return do(j)
 	})
