@@ -5,14 +5,19 @@ import (
 	"github.com/outbox-relay/outbox-relay/schema"
 )
 
+// backlogFactor is how many times the usual number of rows one read of a backlog may request. Each read costs a
+// round trip, which takes longer than its rows do if the database is distant.
+const backlogFactor = 8
+
 // batch buffers the rows of one read, because none may be sent before the read has committed.
 type batch struct {
-	maxRows  int
+	maxRows  int // outside a backlog
 	maxBytes int
 
 	limit    int // rows to request
 	columns  int
 	position int  // index of the position column
+	size     int  // of the values, in bytes; it outlasts release
 	cut      bool // rows were dropped for lack of room
 
 	data      []byte
@@ -20,16 +25,28 @@ type batch struct {
 	positions []int64
 }
 
-// reset prepares the next read. It requests no more rows than last fitted, because the server
-// would send the others in vain.
+// reset prepares the next read.
 func (b *batch) reset(columns, position int) {
-	b.limit = min(2*b.limit, b.maxRows)
-	if b.cut {
-		b.limit = b.rows()
-	}
-	b.columns, b.position, b.cut = columns, position, false
+	b.limit = b.nextLimit()
+	b.columns, b.position, b.size, b.cut = columns, position, 0, false
 	b.data, b.lengths, b.positions = b.data[:0], b.lengths[:0], b.positions[:0]
 }
+
+// nextLimit requests no more rows than are likely to fit, because the server would send the others in vain.
+func (b *batch) nextLimit() int {
+	if b.cut {
+		return b.rows()
+	}
+	if !b.full() {
+		return min(2*b.limit, b.maxRows)
+	}
+	room := b.maxBytes - b.maxBytes/16 // for rows that are a little larger
+	fitting := max(b.rows(), room/(b.size/b.rows()))
+	return min(2*b.rows(), fitting, backlogFactor*b.maxRows)
+}
+
+// grown reports whether the read requests more than the usual number of rows.
+func (b *batch) grown() bool { return b.limit > b.maxRows }
 
 // release frees a buffer that a large row has grown.
 func (b *batch) release() {
@@ -49,11 +66,11 @@ func (b *batch) add(values [][]byte) error {
 	for _, v := range values {
 		size += len(v)
 	}
-	if b.rows() > 0 && position != b.last() && len(b.data)+size > b.maxBytes {
+	if b.rows() > 0 && position != b.last() && b.size+size > b.maxBytes {
 		b.cut = true
 		return nil
 	}
-	b.positions = append(b.positions, position)
+	b.positions, b.size = append(b.positions, position), b.size+size
 	for _, v := range values {
 		b.data = append(b.data, v...)
 		if v == nil {
@@ -70,8 +87,9 @@ func (b *batch) rows() int { return len(b.positions) }
 // last returns the highest position. The batch must not be empty.
 func (b *batch) last() int64 { return b.positions[len(b.positions)-1] }
 
-// full reports whether the same query may have more rows.
-func (b *batch) full() bool { return b.cut || b.rows() >= b.limit }
+// full reports whether the same query may have more rows. The server may have limited a grown read to maxRows, and
+// taking that for the end would close gaps that have rows.
+func (b *batch) full() bool { return b.cut || b.rows() >= min(b.limit, b.maxRows) }
 
 // each calls do for each row. The values are valid during the call.
 func (b *batch) each(do func(row int, values []schema.Datum) error) error {
