@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 	"github.com/outbox-relay/outbox-relay/replication"
@@ -67,23 +66,6 @@ func (s *Snapshot) publishActivity() {
 		activity = joiningActivity()
 	}
 	s.report.board.update(func(v *view) { v.activities.snapshot = activity })
-}
-
-// expectedRows returns the planner's estimate of a snapshot's size, or 0 if that is only a guess.
-func (m *Manager) expectedRows(ctx context.Context, session *start.Session) (int64, error) {
-	if m.cfg.Replication.Selection.Where != "" {
-		return 0, nil
-	}
-	var tables []uint32
-	for _, t := range session.Facts.Tables {
-		if t.Chosen {
-			tables = append(tables, t.OID)
-		}
-	}
-	if analyzed, err := dbstate.Analyzed(ctx, session.Snapshot.Conn(), tables); !analyzed {
-		return 0, err
-	}
-	return session.Snapshot.Rows, nil
 }
 
 // Info implements Source.
