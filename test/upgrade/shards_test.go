@@ -188,9 +188,9 @@ func TestMigrationRefusesWhileShardHasNoSlot(t *testing.T) {
 	d.requireSlots(t, d.slot+shardSuffix(0))
 
 	shard := []string{"-shard.index=1", "-shard.count=2", versionOrder}
-	refused := d.relay(t, released(t, release.Previous), shard...)
+	refused := d.relay(t, released(t, release.Twelfth), shard...)
 	refused.MustEnd(t, exitIntervention)
-	d.stop(t, d.relay(t, released(t, release.Previous), append(shard, printed.Options(t, refused.LastError(t))...)...).Streaming(t))
+	d.stop(t, d.relay(t, released(t, release.Twelfth), append(shard, printed.Options(t, refused.LastError(t))...)...).Streaming(t))
 	d.migrate(t)
 	d.requireDelivered(t)
 }
@@ -233,7 +233,7 @@ func TestMigrationFinishesSnapshotOfShard(t *testing.T) {
 	d.Exec(t, `CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = insert)`)
 	d.Exec(t, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, d.slot+"_early")
 	d.brokerDown.Store(true)
-	old := d.relay(t, released(t, release.Previous), "-shard.index=0", "-shard.count=2", "-snapshot.mode=initial")
+	old := d.relay(t, released(t, release.Twelfth), "-shard.index=0", "-shard.count=2", "-snapshot.mode=initial")
 	old.Await(t, 0, "snapshot begins")
 	old.Kill(t)
 	d.stop(t)

@@ -32,15 +32,15 @@ func TestUpgradeKeepsSlot(t *testing.T) {
 	})
 }
 
-// The previous release ran without a setup. It also has to run on what the changelog's step creates.
-func TestPreviousReleaseWithoutSetupIsUpgradedAndRestored(t *testing.T) {
+// Release 12 ran without a setup. It also has to run on what the changelog's step creates.
+func TestDeploymentWithoutSetupIsUpgradedAndRestored(t *testing.T) {
 	t.Parallel()
-	d, previous, next := newDeployment(t), released(t, release.Previous), current(t)
-	relay := d.relay(t, previous).Streaming(t)
+	d, old, next := newDeployment(t), released(t, release.Twelfth), current(t)
+	relay := d.relay(t, old).Streaming(t)
 	writers := d.startWriters(t)
 	d.takeSetupStep(t)
 	d.relay(t, next, "-check").MustEnd(t, 0)
-	for _, version := range []programs{next, previous, next} {
+	for _, version := range []programs{next, old, next} {
 		d.stop(t, relay)
 		writers.awaitMore(t)
 		relay = d.relay(t, version).Streaming(t)

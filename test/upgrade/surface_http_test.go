@@ -35,6 +35,7 @@ var httpScenarios = map[string]func(*testing.T, *deployment, programs) *proctest
 		d.setUpStreaming(t, version)
 		d.brokerDown.Store(true)
 		d.writeEvents(t)
+		d.Exec(t, `ANALYZE outbox`) // for rows_expected
 		return d.relay(t, version, "-snapshot.mode=initial").Listening(t)
 	},
 	"standby": func(t *testing.T, d *deployment, version programs) *proctest.Relay {
