@@ -18,7 +18,7 @@ import (
 
 var defaultOutbox = dbstate.Name{Schema: "public", Table: "outbox"}
 
-// readRelayed returns the published tables that this relay has relayed or was set up for, with their members.
+// readRelayed returns the published tables that this relay may have relayed or was set up for, with their members.
 func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, all []dbstate.Relation) (map[uint32]bool, error) {
 	published := slices.DeleteFunc(slices.Clone(all), func(r dbstate.Relation) bool { return f.scope.Entry(r).Coverage != dbstate.Published })
 	if len(published) == 0 {
@@ -50,7 +50,9 @@ func (f *Facts) readRelayed(ctx context.Context, conn *pgx.Conn, cfg *Config, al
 	var roots []dbstate.Relation
 	for _, t := range tables {
 		publishedByRelay := slot == cfg.Slot && t.Name == defaultOutbox && f.scope.Entry(t.Relation).Named
-		mayBeTracked := locked && len(t.MarkedBy()) == 0 // while the answer is locked away, a row must wait, unless the table is another relay's
+		// If the progress table cannot give the answer, a row must wait, unless the table is another relay's.
+		unknown := locked || (cfg.Progress == (dbstate.Name{}) && t.Name == defaultOutbox)
+		mayBeTracked := unknown && len(t.MarkedBy()) == 0
 		if isTracked(t.OID) || mayBeTracked || publishedByRelay || t.HasMark(cfg.Slot) {
 			roots = append(roots, t.Relation)
 		}
@@ -96,6 +98,6 @@ func (j *judge) tablesBesideMessages() {
 			}
 		}
 	}
-	warn(j.Tables, "an outbox of this relay", "replication will stop at its next row")
+	warn(j.Tables, "which may be an outbox of this relay", "replication will stop at its next row")
 	warn(j.ignored, "which has the columns of an outbox", "its rows are not relayed")
 }

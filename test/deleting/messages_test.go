@@ -46,6 +46,7 @@ func TestPrefixDoesNotDropRowsOfRelayedTable(t *testing.T) {
 			d.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
 			return d
 		},
+		"no progress table": withoutRecord,
 		"publication created by the relay": func(t *testing.T) *deployment.Deployment {
 			d := deployment.New(t, config).RecordSlot()
 			d.Exec(`DROP PUBLICATION outbox_relay; ALTER ROLE outbox_relay SUPERUSER`)
@@ -92,17 +93,28 @@ func TestRelayOfMessagesPassesOverOtherTables(t *testing.T) {
 	}
 }
 
-// Without the setup, nothing records that the relay has relayed the default table, so only a warning can precede the loss.
-func TestCheckNamesDefaultTableInPublicationOfAllTables(t *testing.T) {
+// Without a progress table, nothing shows that the default table belongs to another reader, so the operator must say so.
+func TestRelayOfMessagesPassesOverDefaultTableAsAdvised(t *testing.T) {
 	t.Parallel()
-	r := &rig{Deployment: deployment.New(t, deployment.Config{FakeKafka: true, Options: []string{"progress.table=none"}}), t: t}
-	r.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
-	r.CreateSlot()
+	r := &rig{Deployment: withoutRecord(t), t: t}
 	r.onlyMessages()
-	requireInOrder(t, r.run(0, "-check"), "its rows are not relayed", "-table.include.list public.outbox")
 	r.stream()
 	r.Exec(r.InsertSQL())
-	r.awaitEvent(r.emit())
+	waiting := r.emit()
+	r.relay.AwaitRed(t, deployment.Timeout, "set table.unnamed.handling.mode to warn")
+	r.relay.Kill(t)
+
+	r.stream("-table.unnamed.handling.mode", "warn")
+	r.awaitEvent(waiting)
+	r.relay.AwaitReady(t)
+}
+
+// withoutRecord is a deployment that leaves no trace of the tables that it relays.
+func withoutRecord(t *testing.T) *deployment.Deployment {
+	d := deployment.New(t, deployment.Config{FakeKafka: true, IgnoreValues: true, Options: []string{"progress.table=none"}})
+	d.Exec(`DROP PUBLICATION outbox_relay; CREATE PUBLICATION outbox_relay FOR ALL TABLES WITH (publish = 'insert')`)
+	d.CreateSlot()
+	return d
 }
 
 func TestRemedyOfRelayWithoutTableIsAboutMessages(t *testing.T) {
