@@ -88,6 +88,9 @@ func TestRefusalOutlastsARaisedSequence(t *testing.T) {
 		"missing slot without recovery": {fault: (*rig).DropSlot, between: func(r *rig) {
 			r.Relay("-slot.recover=false").MustEnd(r.t, exitOperator, "does not exist")
 		}},
+		"new slot without recovery": {fault: (*rig).DropSlot, between: func(r *rig) {
+			r.Relay("-slot.recover=false", "-slot.create", "-snapshot.mode", "no_data").MustEnd(r.t, exitOperator, reusedReason)
+		}},
 		"recreated slot without recovery": {fault: replaceSlot, between: func(r *rig) {
 			r.awaitIdleSlot()
 			r.Relay("-slot.recover=false").MustEnd(r.t, exitOperator)
@@ -181,9 +184,9 @@ func TestManualRecoveryEndsARefusal(t *testing.T) {
 	r.requireComplete()
 }
 
-// With an intact slot, such a start streams on. It never sends the rows that have bypassed the slot, so it must say so.
-func TestStartWithoutRecoveryWarnsThatItEndsARefusal(t *testing.T) {
-	t.Parallel()
+// refuseBesideIntactSlot leaves rows that have bypassed a healthy slot, and a sequence that no longer reveals them.
+func refuseBesideIntactSlot(t *testing.T) *rig {
+	t.Helper()
 	r := startWithOldRows(t, deployment.Config{})
 	r.stopRelay()
 	r.Exec(`ALTER PUBLICATION outbox_relay DROP TABLE outbox`)
@@ -192,17 +195,52 @@ func TestStartWithoutRecoveryWarnsThatItEndsARefusal(t *testing.T) {
 	r.refuse()
 	r.Exec(raiseSQL)
 	r.awaitIdleSlot()
+	return r
+}
 
+// A stream without slot recovery would remove the only record of the unsent rows.
+func TestRefusalOutlastsAStartWithoutRecovery(t *testing.T) {
+	t.Parallel()
+	const withoutRecovery = "-slot.recover=false"
+	recoverManually := func(r *rig, options ...string) {
+		r.relay = r.Relay(append(options, withoutRecovery)...).Streaming(r.t)
+		r.requireComplete()
+		r.stopRelay()
+		r.relay = r.Relay(withoutRecovery).Streaming(r.t)
+	}
+	for name, resolve := range map[string]func(r *rig, advice string){
+		"printed snapshot":                     func(r *rig, advice string) { recoverManually(r, printed.Options(r.t, advice)...) },
+		"manual's snapshot for a healthy slot": func(r *rig, _ string) { recoverManually(r, "-snapshot.mode", "always") },
+		"slot recovery": func(r *rig, _ string) {
+			r.refuse()
+			r.repairAndDeliver()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := refuseBesideIntactSlot(t)
+			r.Relay(withoutRecovery, "-check").MustEnd(t, exitOperator, reusedReason)
+			refused := r.Relay(withoutRecovery)
+			refused.MustEnd(t, exitOperator, reusedReason)
+			r.awaitIdleSlot()
+			resolve(r, refused.LastError(t))
+		})
+	}
+}
+
+// A relay streams while it cannot read the progress table, and must judge the record before it overwrites it.
+func TestRefusalOutlastsAStartWithoutRecoveryDuringALock(t *testing.T) {
+	t.Parallel()
+	r := refuseBesideIntactSlot(t)
+	holder := r.Connect()
+	_, err := holder.Exec(r.Context(), `BEGIN; LOCK outbox_relay`)
+	r.must(err)
 	r.relay = r.Relay("-slot.recover=false").Streaming(t)
-	if log := r.relay.Stderr(); !strings.Contains(log, "rows with reused positions may not have been sent") || !strings.Contains(log, "-verify true") {
-		t.Fatalf("the relay does not warn:\n%s", log)
-	}
-	report, code := r.Shell(`outbox-relay -config outbox.conf -verify true`)
-	if code != exitOperator {
-		t.Fatalf("the audit exited with code %d:\n%s", code, report)
-	}
-	r.MustShell(printed.Commands(t, report, printed.Shell) + " -resend.confirm")
-	r.requireComplete()
+	_, err = holder.Exec(r.Context(), `COMMIT`)
+	r.must(err)
+	r.relay.MustEnd(t, exitOperator, reusedReason)
+	r.refuse()
+	r.repairAndDeliver()
 }
 
 // The trigger rejects the stream's writes, so the progress row stays as the switch to replication has left it.
