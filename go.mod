@@ -20,7 +20,7 @@ require (
 	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
-	github.com/prometheus/exporter-toolkit v0.22.0
+	github.com/prometheus/exporter-toolkit v0.22.1
 	github.com/rcrowley/go-metrics v0.0.0-20250401214520-65e299d6c5c9
 	github.com/rs/zerolog v1.36.0
 	github.com/twmb/avro v1.12.1
