@@ -228,6 +228,35 @@ func TestRefusalOutlastsAStartWithoutRecovery(t *testing.T) {
 	}
 }
 
+// A snapshot of the other tables would end the halt without sending the rows.
+func TestRefusalOutlastsASnapshotWithoutItsTable(t *testing.T) {
+	t.Parallel()
+	others := []string{"-slot.recover=false", "-table.include.list", "billing.outbox", "-snapshot.mode", "when_needed"}
+	for name, resolve := range map[string]func(r *rig, advice string){
+		"listed again": func(r *rig, _ string) {
+			r.refuse()
+			r.repairAndDeliver()
+		},
+		"given up": func(r *rig, advice string) {
+			r.Exec(printed.Choice(r.t, advice, "Events not needed"))
+			r.Relay(others...).Streaming(r.t)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
+			r.stopRelay()
+			r.reusePositions()
+			r.DropSlot()
+			r.refuse()
+			r.Exec(raiseSQL)
+			refused := r.Relay(others...)
+			refused.MustEnd(t, exitOperator, "no longer in")
+			resolve(r, refused.LastError(t))
+		})
+	}
+}
+
 // A relay streams while it cannot read the progress table, and must judge the record before it overwrites it.
 func TestRefusalOutlastsAStartWithoutRecoveryDuringALock(t *testing.T) {
 	t.Parallel()
