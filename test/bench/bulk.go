@@ -17,10 +17,10 @@ func measureBulkJob(ctx context.Context, l *lab, reps repetitions) (*board, erro
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	batched := l.recovering()
+	batched := l.streaming()
 	batched.name += ", batches"
 	plan := trial{
-		contenders:  append([]contender{l.recovering(), batched, l.polling()}, tunedOnly(l.debeziums(latencyConnector, latencyWorker))...),
+		contenders:  append([]contender{l.streaming(), batched, l.polling()}, tunedOnly(l.debeziums(latencyConnector, latencyWorker))...),
 		rows:        l.scaled(shape{rows: bulkRows}).rows,
 		repetitions: singleRound, // the differences are large, and a round takes minutes
 		timeout:     longRunTimeout,

@@ -16,13 +16,13 @@ import (
 const busyRate = 100 * sparseRate
 
 var busyDatabaseGoals = []goal{
-	relative(nameRecover, nameBaselineRecover, programLoad, 0.6),
-	relative(nameRecover, nameDebezium, programLoad, 1),
+	relative(nameRelay, nameBaseline, programLoad, 0.6),
+	relative(nameRelay, nameDebezium, programLoad, 1),
 	relative(nameLinger, nameDebezium, programLoad, 0.5),
 	lingerLatencyGoal,
-	relative(nameRecover, nameBaselineRecover, backendLoad, 0.75),
-	atMost(nameRecover, progressVersions, 2),
-	exceeds(nameRecover, nameBaselineRecover, median, 1.5),
+	relative(nameRelay, nameBaseline, backendLoad, 0.75),
+	atMost(nameRelay, progressVersions, 2),
+	exceeds(nameRelay, nameBaseline, median, 1.5),
 }
 
 // measureBusyDatabase measures what each contender costs in a database where most transactions have no event.
@@ -30,7 +30,7 @@ func measureBusyDatabase(ctx context.Context, l *lab, reps repetitions) (*board,
 	if err := l.warmUpLive(ctx); err != nil {
 		return nil, err
 	}
-	contenders := slices.Concat(l.recommended(), []contender{l.lingering()}, l.debeziums(latencyConnector, latencyWorker))
+	contenders := slices.Concat(l.relays(), []contender{l.lingering()}, l.debeziums(latencyConnector, latencyWorker))
 	plan := trial{contenders: contenders, repetitions: reps, timeout: jvmTimeout}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, sparseRate, func(live *liveRun) (result, error) {

@@ -207,9 +207,9 @@ func catalog() []comparison {
 
 		drained(features, normal, "options, 10 rows per transaction",
 			shape{rows: 300_000, perTxn: 10, close: true, who: (*lab).features},
-			faster(nameRecover, nameRelay, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95),
-			faster(nameLinger, nameRecover, 0.95),
-			faster(nameRecover, nameBaseline, 1), relative(nameRecover, nameBaseline, memory, 1)),
+			faster(nameRelay, nameNoRecovery, 0.95), faster(nameTransactional, nameRelay, 0.85), faster(nameAvro, nameRelay, 0.95),
+			faster(nameLinger, nameRelay, 0.95),
+			faster(nameRelay, nameBaseline, 1), relative(nameRelay, nameBaseline, memory, 1)),
 		drained(features, long, "four headers per event",
 			shape{rows: 300_000, perTxn: 10, headers: true, close: true, who: (*lab).withHeaders}, faster(nameHeaders, nameRelay, 0.85)),
 
@@ -227,14 +227,14 @@ func catalog() []comparison {
 
 		live(long, 50, (*lab).liveQuiet, sameLatencyGoal),
 		inReadme(live(short, 500, (*lab).liveEverybody,
-			atMost(nameTransactional, median, 15), relative(nameRelay, nameBaseline, median, 1.4), sameLatencyGoal,
+			atMost(nameTransactional, median, 15), sameLatencyGoal,
 			relative(nameLinger, nameDebezium, share, 0.5), lingerLatencyGoal)),
 		live(long, 2000, (*lab).live),
 		live(extra, 5000, (*lab).liveBusy),
 
 		inReadme(steadily(databaseCost, short, "one table at 500 events/s", workload{tables: 1, active: 1, rate: 500, who: (*lab).payers},
-			relative(nameRecover, nameRelay, serverLoad, 1.2), relative(namePolling, nameRelay, serverLoad, 1.4), atMost(namePolling, median, 20),
-			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameRecover, renamed(nameRecover, nameBaseline), serverLoad, 1.15))),
+			relative(nameRelay, nameNoRecovery, serverLoad, 1.2), relative(namePolling, nameNoRecovery, serverLoad, 1.4), atMost(namePolling, median, 20),
+			relative(nameRelay, nameBaseline, serverLoad, 1.15), relative(nameNoRecovery, renamed(nameNoRecovery, nameBaseline), serverLoad, 1.15))),
 		steadily(databaseCost, normal, "one idle table", workload{tables: 1, who: (*lab).idlers},
 			append(noCostlierGoals(), atMost(nameEmbedded, memory, 100))...),
 		inReadme(comparison{section: busyDatabase, size: short, title: "1% events", run: measureBusyDatabase, goals: busyDatabaseGoals}),
@@ -242,7 +242,7 @@ func catalog() []comparison {
 		steadily(tenants, normal, "tenants, 1% active", workload{tables: 1000, active: 10, rate: 100, prunes: true, who: (*lab).busyTenants},
 			busyTenantGoals()...),
 
-		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRecover, resumed, 5)}},
+		{section: slotLoss, size: normal, title: "slot lost in an outage", run: loseSlot, goals: []goal{atMost(nameRelay, resumed, 5)}},
 		verified(long, "verify, small table", shape{rows: 1_000_000, perTxn: 100, stride: 1}, verifyGoal),
 		verified(long, "verify, large table, 30 B rows", shape{rows: 10_000_000, perTxn: 1000, payload: 30, stride: 1}),
 

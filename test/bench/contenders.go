@@ -21,8 +21,8 @@ const (
 	nameRelay         = "outbox-relay"
 	nameAvro          = "outbox-relay, Avro"
 	namePolling       = "outbox-relay, polling"
-	nameRecover       = "outbox-relay -slot.recover"
-	nameLinger        = "outbox-relay -slot.recover -linger.ms=100"
+	nameNoRecovery    = "outbox-relay -slot.recover=false"
+	nameLinger        = "outbox-relay -linger.ms=100"
 	nameTransactional = "outbox-relay -transactional.id"
 	nameHeaders       = "outbox-relay -table.field.event.headers"
 	nameEmbedded      = "ten embedded relays"
@@ -37,8 +37,6 @@ const (
 	nameDebezium      = "Debezium, defaults"
 	nameTuned         = "Debezium, tuned"
 )
-
-const nameBaselineRecover = nameBaseline + " -slot.recover"
 
 // contender is a program to be measured.
 type contender struct {
@@ -78,7 +76,16 @@ func (c contender) databaseAt(roundTrip time.Duration) contender {
 	return c
 }
 
-func (l *lab) streaming() contender { return contender{name: nameRelay, start: startRelay(l.relay)} }
+// withDefaultSetup streams with slot recovery, as a relay does after -setup. The option makes a run fail that would lack it.
+func withDefaultSetup(name, binary string, args ...string) contender {
+	return contender{name: name, needs: forRecovery, start: startRelay(binary, append([]string{"-slot.recover"}, args...)...)}
+}
+
+func withoutRecovery(name, binary string) contender {
+	return contender{name: name, start: startRelay(binary, "-slot.recover=false")}
+}
+
+func (l *lab) streaming() contender { return withDefaultSetup(nameRelay, l.relay) }
 
 var pollingArgs = []string{"-mode", "polling", "-lease.duration", "1s"}
 
@@ -86,24 +93,18 @@ func (l *lab) polling() contender {
 	return contender{name: namePolling, needs: forPolling, start: startRelay(l.relay, pollingArgs...)}
 }
 
-func (l *lab) recovering() contender {
-	return contender{name: nameRecover, needs: forRecovery, start: startRelay(l.relay, "-slot.recover")}
-}
-
-func (l *lab) lingering() contender {
-	return contender{name: nameLinger, needs: forRecovery, start: startRelay(l.relay, "-slot.recover", "-linger.ms=100")}
-}
+func (l *lab) lingering() contender { return withDefaultSetup(nameLinger, l.relay, "-linger.ms=100") }
 
 func (l *lab) transactional() contender {
-	return contender{name: nameTransactional, transactional: true, start: func(ctx context.Context, j job) (*procs.Proc, error) {
-		return startRelay(l.relay, "-transactional.id", j.transactionalID())(ctx, j)
+	return contender{name: nameTransactional, needs: forRecovery, transactional: true, start: func(ctx context.Context, j job) (*procs.Proc, error) {
+		return withDefaultSetup(nameTransactional, l.relay, "-transactional.id", j.transactionalID()).start(ctx, j)
 	}}
 }
 
 func (l *lab) avro() contender {
-	return contender{name: nameAvro, start: startRelay(l.relay,
+	return withDefaultSetup(nameAvro, l.relay,
 		"-key.converter", "avro", "-key.converter.schema.registry.url", l.schemas.URL(),
-		"-value.converter", "avro", "-value.converter.schema.registry.url", l.schemas.URL())}
+		"-value.converter", "avro", "-value.converter.schema.registry.url", l.schemas.URL())
 }
 
 // withBaseline returns the relay and, with -baseline, the other build with the same arguments.
@@ -114,16 +115,7 @@ func (l *lab) withBaseline(relay contender, args ...string) []contender {
 	return []contender{relay, {name: nameBaseline, needs: relay.needs, ends: relay.ends, start: startRelay(l.baseline, args...)}}
 }
 
-func (l *lab) relays() []contender { return l.withBaseline(l.streaming()) }
-
-// recommended returns the relay with -slot.recover and, with -baseline, the other build with that option in its name.
-func (l *lab) recommended() []contender {
-	list := l.withBaseline(l.recovering(), "-slot.recover")
-	if l.baseline != "" {
-		list[1].name = nameBaselineRecover
-	}
-	return list
-}
+func (l *lab) relays() []contender { return l.withBaseline(l.streaming(), "-slot.recover") }
 
 func (l *lab) both() contender { return contender{name: nameBoth, start: l.startFloor(floor.Relay)} }
 
@@ -158,15 +150,15 @@ func (l *lab) usual() []contender {
 }
 
 func (l *lab) features() []contender {
-	return slices.Concat([]contender{l.streaming()}, l.withBaseline(l.recovering(), "-slot.recover"), []contender{l.lingering(), l.transactional(), l.avro()})
+	return append(l.relays(), withoutRecovery(nameNoRecovery, l.relay), l.lingering(), l.transactional(), l.avro())
 }
 
 func (l *lab) withHeaders() []contender {
-	return []contender{l.streaming(), {name: nameHeaders, start: startRelay(l.relay, "-table.field.event.headers", "headers")}}
+	return []contender{l.streaming(), withDefaultSetup(nameHeaders, l.relay, "-table.field.event.headers", "headers")}
 }
 
 func (l *lab) relayAndDebezium() []contender {
-	return append([]contender{l.recovering()}, tunedOnly(l.debeziums(throughputConnector, throughputWorker))...)
+	return append([]contender{l.streaming()}, tunedOnly(l.debeziums(throughputConnector, throughputWorker))...)
 }
 
 func tunedOnly(debeziums []contender) []contender {
@@ -230,14 +222,16 @@ func distantDatabaseGoals(name string) (goals []goal) {
 // live compares both modes with a minimal program.
 func (l *lab) live() []contender { return []contender{l.streaming(), l.polling(), l.both()} }
 
-func (l *lab) liveQuiet() []contender { return append(l.live(), l.recommended()...) }
+func (l *lab) liveQuiet() []contender { return append(l.relays(), l.polling(), l.both()) }
 
 func (l *lab) liveEverybody() []contender {
-	return slices.Concat(l.relays(), l.recommended(), []contender{l.lingering(), l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
+	return slices.Concat(l.relays(), []contender{l.lingering(), l.polling(), l.transactional()}, l.debeziums(latencyConnector, latencyWorker))
 }
 
-// liveBusy includes -slot.recover, whose checkpoints cost most at a high rate.
-func (l *lab) liveBusy() []contender { return []contender{l.streaming(), l.recovering(), l.polling()} }
+// liveBusy shows the cost of the checkpoints, which is highest at a high rate.
+func (l *lab) liveBusy() []contender {
+	return []contender{l.streaming(), withoutRecovery(nameNoRecovery, l.relay), l.polling()}
+}
 
 // startJava runs Kafka's own producer benchmark. A payload file saves it from generating random bytes for each record.
 func (l *lab) startJava(_ context.Context, j job) (*procs.Proc, error) {

@@ -8,17 +8,20 @@ import (
 	"strings"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
-	"github.com/outbox-relay/outbox-relay/test/harness/slotrow"
 )
 
-// inEachMode returns a binary with plain replication, with -slot.recover and polling, otherwise with its defaults. The
-// contenders' names start with name.
+// inEachMode returns a binary that streams, one that polls, and last one that streams without slot recovery. The contenders'
+// names start with name.
 func inEachMode(name, binary string) []contender {
-	return []contender{
-		{name: name, probed: true, start: startRelay(binary)},
-		{name: renamed(nameRecover, name), probed: true, needs: forRecovery, start: startRelay(binary, "-slot.recover")},
-		{name: renamed(namePolling, name), probed: true, needs: forPolling, start: startRelay(binary, "-mode", "polling")},
+	modes := []contender{
+		withDefaultSetup(name, binary),
+		{name: renamed(namePolling, name), needs: forPolling, start: startRelay(binary, "-mode", "polling")},
+		withoutRecovery(renamed(nameNoRecovery, name), binary),
 	}
+	for i := range modes {
+		modes[i].probed = true
+	}
+	return modes
 }
 
 func renamed(relay, name string) string { return strings.Replace(relay, nameRelay, name, 1) }
@@ -56,17 +59,17 @@ func (l *lab) payers() []contender {
 }
 
 func (l *lab) idlers() []contender {
-	return slices.Concat(inEachMode(nameRelay, l.relay), l.baselineModes(), []contender{{name: nameEmbedded, start: l.startEmbedded}}, l.defaultDebezium())
+	return slices.Concat(inEachMode(nameRelay, l.relay), l.baselineModes(), []contender{{name: nameEmbedded, needs: forRecovery, start: l.startEmbedded}}, l.defaultDebezium())
 }
 
 func (l *lab) idleTenants() []contender {
 	relays := inEachMode(nameRelay, l.relay)
-	return slices.Concat(relays, withTables(1, relays[1:]), l.baselineModes())
+	return slices.Concat(relays, withTables(1, relays[:2]), l.baselineModes())
 }
 
 // noCostlierGoals compare the database's cost with that of the baseline.
 func noCostlierGoals() (goals []goal) {
-	for _, name := range []string{nameRelay, nameRecover, namePolling} {
+	for _, name := range []string{nameRelay, nameNoRecovery, namePolling} {
 		goals = append(goals, relative(name, renamed(name, nameBaseline), serverLoad, 1))
 	}
 	return goals
@@ -75,20 +78,20 @@ func noCostlierGoals() (goals []goal) {
 const fewTenants, manyTenants = 100, 1000
 
 func (l *lab) busyTenants() []contender {
-	relays := inEachMode(nameRelay, l.relay)[1:]
+	relays := inEachMode(nameRelay, l.relay)[:2]
 	return append(withTables(fewTenants, relays), withTables(manyTenants, relays)...)
 }
 
 func idleTenantGoals() []goal {
 	goals := noCostlierGoals()
-	for _, name := range []string{nameRecover, namePolling} {
+	for _, name := range []string{nameRelay, namePolling} {
 		goals = append(goals, relative(name, ofTables(name, 1), median, 3))
 	}
 	return goals
 }
 
 func busyTenantGoals() (goals []goal) {
-	for _, name := range []string{nameRecover, namePolling} {
+	for _, name := range []string{nameRelay, namePolling} {
 		few, many := ofTables(name, fewTenants), ofTables(name, manyTenants)
 		goals = append(goals, atMost(many, ready, 10), atMost(many, memory, 100), relative(many, few, serverLoad, 10), relative(many, few, prunerPass, 10))
 	}
@@ -102,8 +105,8 @@ func (l *lab) startEmbedded(ctx context.Context, j job) (*procs.Proc, error) {
 		return nil, err
 	}
 	const relays = 10
-	for i := 1; i < relays; i++ { // the first one has its row
-		if err := j.db.exec(ctx, slotrow.SQL(fmt.Sprintf("%s_%d", j.slot, i))); err != nil {
+	for i := 1; i < relays; i++ { // the first one is set up
+		if err := j.db.setUpRelay(ctx, fmt.Sprintf("%s_%d", j.slot, i)); err != nil {
 			return nil, err
 		}
 	}

@@ -78,7 +78,7 @@ func (db *database) checkpointOrigin(ctx context.Context, tables string) (err er
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	l := db.lab
-	p, err := l.recovering().start(ctx, job{db: db, dsn: db.server.DSN(db.name), slot: origin, tables: tables, bootstrap: l.kafka.Bootstrap()})
+	p, err := l.streaming().start(ctx, job{db: db, dsn: db.server.DSN(db.name), slot: origin, tables: tables, bootstrap: l.kafka.Bootstrap()})
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ var (
 	verifyGoal = goal{what: "Rows/s: verified ÷ sent", atLeast: true, limit: 1, ratio: true, got: func(b *board) spread {
 		return sum(ratios(b.values(nameRelay, verifySpeed), b.values(nameRelay, speed)))
 	}}
-	sameLatencyGoal   = relative(nameRecover, nameBaselineRecover, median, 1)
+	sameLatencyGoal   = relative(nameRelay, nameBaseline, median, 1)
 	lingerLatencyGoal = atMost(nameLinger, tail, 125)
 
 	liveGoals = []goal{

@@ -35,7 +35,7 @@ func pruned(title string, s shape) comparison {
 
 // sendAndPrune measures the relay on a backlog, and then the pruner on the same rows.
 func (l *lab) sendAndPrune(ctx context.Context, s shape) (_ result, err error) {
-	relay := l.recovering()
+	relay := l.streaming()
 	db, err := l.newDatabase(ctx, "backlog", relay.needs)
 	defer func() { err = errors.Join(err, db.drop()) }()
 	if err == nil {

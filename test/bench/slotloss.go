@@ -14,7 +14,7 @@ import (
 // loseSlot measures how soon a running relay delivers again when PostgreSQL returns from an outage without the slot.
 func loseSlot(ctx context.Context, l *lab, reps repetitions) (*board, error) {
 	const rate = 500
-	plan := trial{contenders: []contender{l.recovering()}, repetitions: reps}
+	plan := trial{contenders: []contender{l.streaming()}, repetitions: reps}
 	return l.compare(ctx, plan, func(ctx context.Context, c contender) (result, error) {
 		return l.withTraffic(ctx, c, rate, func(r *liveRun) (result, error) { return r.measure(ctx, r.begin, r.run, r.loseSlot) })
 	})

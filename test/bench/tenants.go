@@ -41,18 +41,7 @@ func (l *lab) newTenantDatabase(ctx context.Context, tables int, needs setup) (d
 	if err := db.createTenants(ctx, tableNames(tables)); err != nil {
 		return db, err
 	}
-	switch needs {
-	case forPolling:
-		err = procs.SetUpPolling(ctx, l.relay, dsn, db.name, "-table.include.list", tenantTables, "-database.url", dsn)
-	case forRecovery:
-		err = procs.SetUpPolling(ctx, l.relay, dsn, db.name, "-table.include.list", tenantTables, "-database.url", dsn, "-mode", "replication", "-slot.recover")
-	default:
-		err = db.exec(ctx, slotrow.SQL(db.name))
-	}
-	if err == nil && needs != forPolling {
-		err = db.exec(ctx, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", db.name)
-	}
-	if err != nil {
+	if err := db.setUpRelay(ctx, db.name); err != nil {
 		return db, err
 	}
 	return db, errors.Join(
@@ -61,6 +50,25 @@ func (l *lab) newTenantDatabase(ctx context.Context, tables int, needs setup) (d
 		db.exec(ctx, "ANALYZE"),
 		db.exec(ctx, "ALTER DATABASE "+db.name+" SET pg_stat_statements.track = top"),
 	)
+}
+
+// setUpRelay prepares all outboxes for a relay, and creates its slot if it needs one. It can be repeated.
+func (db *database) setUpRelay(ctx context.Context, name string) (err error) {
+	dsn := db.server.DSN(db.name)
+	args := []string{"-table.include.list", tenantTables, "-database.url", dsn}
+	switch db.setup {
+	case forPolling:
+		return procs.SetUpPolling(ctx, db.lab.relay, dsn, name, args...)
+	case forRecovery:
+		err = procs.SetUpPolling(ctx, db.lab.relay, dsn, name, append(args, "-mode", "replication", "-slot.recover")...)
+	default:
+		err = db.exec(ctx, slotrow.SQL(name))
+	}
+	if err != nil {
+		return err
+	}
+	return db.exec(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')
+		WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1)`, name)
 }
 
 // createTenants uses a transaction for each table, because one for all would exceed max_locks_per_transaction.

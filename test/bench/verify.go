@@ -9,7 +9,7 @@ import (
 // verify measures -verify on a backlog that the relay has just sent. A long comparison runs only once.
 func (l *lab) verify(ctx context.Context, s shape, size size, reps repetitions) (b *board, err error) {
 	s = l.scaled(s)
-	db, err := l.newDatabase(ctx, "backlog", forStreaming)
+	db, err := l.newDatabase(ctx, "backlog", l.streaming().needs)
 	defer func() { err = errors.Join(err, db.drop()) }()
 	if err == nil {
 		err = db.fill(ctx, s)

@@ -41,8 +41,7 @@ func run() error {
 		}
 		relay, err := outboxrelay.New(outboxrelay.Config{DatabaseURL: *url, Brokers: strings.Split(*brokers, ","), Options: map[string]string{
 			"slot.name":               name,
-			"slot.create":             "true",
-			"snapshot.mode":           "no_data",
+			"slot.recover":            "true",
 			"publication.name":        *publication,
 			"route.topic.replacement": *prefix + "${routedByValue}",
 		}})
