@@ -32,12 +32,13 @@ func (j *judge) unlistedHalt() error {
 		if slices.ContainsFunc(j.Tables, func(t Table) bool { return t.OID == oid && t.Chosen }) {
 			continue
 		}
+		table := j.record.Halted[oid]
 		procedure := repair.Procedure{
 			Cause: errclass.Human.Problem(repair.ReasonSlotLost, "a recovery of table %s was refused because positions were reused, "+
-				"so its events may be missing in Kafka, and it is no longer in %s", j.record.Halted[oid], repair.Option("table.include.list")),
-			Steps: []repair.Step{repair.Do("List the table again"), repair.Do("Start the relay, and follow its new message")},
-			Alternatives: []repair.Step{
-				repair.Run("Events not needed: instead of these steps, remove the table's progress row. To do so", j.cfg.store().DeleteSQL(oid)),
+				"so its events may be missing in Kafka, and the options now leave that table out", table),
+			Steps: []repair.Step{
+				repair.Do("Add " + table + " to " + repair.Option("table.include.list") + " until its events are delivered"),
+				repair.Do("Start the relay, and follow its new message"),
 			},
 			Link: "docs/recovery-errors.md#a-sequence-that-was-set-back",
 		}

@@ -231,30 +231,20 @@ func TestRefusalOutlastsAStartWithoutRecovery(t *testing.T) {
 // A snapshot of the other tables would end the halt without sending the rows.
 func TestRefusalOutlastsASnapshotWithoutItsTable(t *testing.T) {
 	t.Parallel()
-	others := []string{"-slot.recover=false", "-table.include.list", "billing.outbox", "-snapshot.mode", "when_needed"}
-	for name, resolve := range map[string]func(r *rig, advice string){
-		"listed again": func(r *rig, _ string) {
-			r.refuse()
-			r.repairAndDeliver()
-		},
-		"given up": func(r *rig, advice string) {
-			r.Exec(printed.Choice(r.t, advice, "Events not needed"))
-			r.Relay(others...).Streaming(r.t)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
-			r.stopRelay()
-			r.reusePositions()
-			r.DropSlot()
-			r.refuse()
-			r.Exec(raiseSQL)
-			refused := r.Relay(others...)
-			refused.MustEnd(t, exitOperator, "no longer in")
-			resolve(r, refused.LastError(t))
-		})
-	}
+	r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
+	r.stopRelay()
+	r.reusePositions()
+	r.DropSlot()
+	r.refuse()
+	r.Exec(raiseSQL)
+	r.Relay("-slot.recover=false", "-table.include.list", "billing.outbox", "-snapshot.mode", "when_needed").
+		MustEnd(t, exitOperator, "Add public.outbox to -table.include.list")
+
+	listed := []string{"-slot.recover=false", "-table.include.list", "billing.outbox,public.outbox"}
+	refused := r.Relay(listed...)
+	refused.MustEnd(t, exitOperator)
+	r.relay = r.Relay(append(listed, printed.Options(t, refused.LastError(t))...)...).Streaming(t)
+	r.requireComplete()
 }
 
 // A relay streams while it cannot read the progress table, and must judge the record before it overwrites it.
