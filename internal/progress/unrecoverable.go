@@ -71,7 +71,7 @@ func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 			repair.Do("Start the relay"),
 		},
 		Alternatives: []repair.Step{
-			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.ForgetLimitSQL()),
+			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.forgetLimitAndHaltSQL()),
 			repair.Do("Then start with this option, and keep it", withoutRecovery().String()),
 			repair.Audit("Once that relay has caught up"),
 			repair.Do(repair.WriteAgain + ". Restart the pruner"),
