@@ -63,6 +63,12 @@ func keepRecoveryOff() string {
 	return "Keep " + repair.Setting("slot.recover", "false") + " in the options; remove it only " + repair.IfRowsAreKept
 }
 
+func snapshotFirst() repair.Options { return withoutRecovery().With("snapshot.mode", "always") }
+
+func afterSnapshot() string {
+	return "Remove " + repair.Option("snapshot.mode") + ", and restart the pruner. " + keepRecoveryOff()
+}
+
 func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 	return &repair.Procedure{
 		Steps: []repair.Step{
@@ -71,27 +77,27 @@ func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 			repair.Do("Start the relay"),
 		},
 		Alternatives: []repair.Step{
-			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.forgetLimitAndHaltSQL()),
-			repair.Do("Then start with this option, and keep it", withoutRecovery().String()),
-			repair.Audit("Once that relay has caught up"),
-			repair.Do(repair.WriteAgain + ". Restart the pruner"),
+			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.ForgetLimitSQL()),
+			repair.StartOnce("To resend the table's rows, possibly out of order, and then the slot's events", snapshotFirst()),
+			repair.Do(repair.AwaitStreaming),
+			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
+			repair.Do(afterSnapshot()),
 		},
 	}
 }
 
 // keepMovedSlot takes a snapshot first. The slot's events are newer than those that it has skipped, so they must come last.
 func (s Store) keepMovedSlot() *repair.Procedure {
-	snapshot := repair.Option("snapshot.mode")
 	return &repair.Procedure{
 		Details: []string{keepSlot},
 		Steps: []repair.Step{
 			repair.Do("Stop the pruner or any other cleanup job"),
 			repair.Run("To accept the slot", s.ForgetLimitSQL()),
-			repair.StartOnce("If Debezium has read the slot, omit "+snapshot+" here. To resend the table's rows before the slot's events",
-				withoutRecovery().With("snapshot.mode", "always")),
+			repair.StartOnce("If Debezium has read the slot, omit "+repair.Option("snapshot.mode")+" here. "+
+				"To resend the table's rows before the slot's events", snapshotFirst()),
 			repair.Do(repair.AwaitStreaming),
 			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
-			repair.Do("Remove " + snapshot + ", and restart the pruner. " + keepRecoveryOff()),
+			repair.Do(afterSnapshot()),
 		},
 	}
 }

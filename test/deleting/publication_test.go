@@ -93,6 +93,11 @@ func TestReusedPositionsBesideDeletingWriter(t *testing.T) {
 	remedy := r.awaitRemedy()
 	requireInOrder(t, remedy, "positions were reused", `If any writer deletes its rows, skip to "Deleted rows"`, "run:")
 	r.Exec(printed.Choice(t, remedy, "Deleted rows:"))
-	r.stream(printed.Words(t, printed.Choice(t, remedy, "Then start with"))...)
+
+	// Only the snapshot ends the halt, so an operator who leaves the steps here cannot hide the row.
+	r.Exec(`SELECT setval(pg_get_serial_sequence('outbox', 'position'), 1000000)`)
+	r.Relay("-slot.recover=false").MustEnd(t, exitOperator, "positions were reused")
+
+	r.stream(printed.Words(t, printed.Choice(t, remedy, "start once with"))...)
 	r.RequireDelivered()
 }
