@@ -217,7 +217,7 @@ func catalog() []comparison {
 			shape{rows: 60_000, perTxn: 100, payload: 3_000, partitions: 6, who: (*lab).distantBroker},
 			faster(delayed(nameRelay, far), nameRelay, 0.7)),
 		drained(databaseDelay, normal, "distant database, replication",
-			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).streaming)}, distantDatabaseGoals(nameRelay)...),
+			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).streaming, "-slot.recover")}, distantDatabaseGoals(nameRelay)...),
 		drained(databaseDelay, normal, "distant database, polling",
 			shape{rows: 200_000, perTxn: 100, who: distantDatabase((*lab).polling, pollingArgs...)}, distantDatabaseGoals(namePolling)...),
 		drained(databaseDelay, normal, "distant database, many polled rows", // so that startup hardly counts

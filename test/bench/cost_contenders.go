@@ -10,18 +10,22 @@ import (
 	"github.com/outbox-relay/outbox-relay/test/harness/procs"
 )
 
-// inEachMode returns a binary that streams, one that polls, and last one that streams without slot recovery. The contenders'
-// names start with name.
+// inDefaultModes returns a binary that streams with slot recovery, and one that polls. The contenders' names start with name.
+func inDefaultModes(name, binary string) []contender {
+	return []contender{
+		probed(withDefaultSetup(name, binary)),
+		probed(contender{name: renamed(namePolling, name), needs: forPolling, start: startRelay(binary, "-mode", "polling")}),
+	}
+}
+
+// inEachMode adds a binary that streams without slot recovery.
 func inEachMode(name, binary string) []contender {
-	modes := []contender{
-		withDefaultSetup(name, binary),
-		{name: renamed(namePolling, name), needs: forPolling, start: startRelay(binary, "-mode", "polling")},
-		withoutRecovery(renamed(nameNoRecovery, name), binary),
-	}
-	for i := range modes {
-		modes[i].probed = true
-	}
-	return modes
+	return append(inDefaultModes(name, binary), probed(withoutRecovery(renamed(nameNoRecovery, name), binary)))
+}
+
+func probed(c contender) contender {
+	c.probed = true
+	return c
 }
 
 func renamed(relay, name string) string { return strings.Replace(relay, nameRelay, name, 1) }
@@ -63,8 +67,7 @@ func (l *lab) idlers() []contender {
 }
 
 func (l *lab) idleTenants() []contender {
-	relays := inEachMode(nameRelay, l.relay)
-	return slices.Concat(relays, withTables(1, relays[:2]), l.baselineModes())
+	return slices.Concat(inEachMode(nameRelay, l.relay), withTables(1, inDefaultModes(nameRelay, l.relay)), l.baselineModes())
 }
 
 // noCostlierGoals compare the database's cost with that of the baseline.
@@ -78,7 +81,7 @@ func noCostlierGoals() (goals []goal) {
 const fewTenants, manyTenants = 100, 1000
 
 func (l *lab) busyTenants() []contender {
-	relays := inEachMode(nameRelay, l.relay)[:2]
+	relays := inDefaultModes(nameRelay, l.relay)
 	return append(withTables(fewTenants, relays), withTables(manyTenants, relays)...)
 }
 
