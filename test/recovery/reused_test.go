@@ -166,15 +166,22 @@ func TestRefusalOfALockedTableOutlastsARaisedSequence(t *testing.T) {
 	r.repairAndDeliver()
 }
 
-// The snapshot that a relay without slot recovery advises sends every row, and ends the halt.
-func TestManualRecoveryEndsARefusal(t *testing.T) {
-	t.Parallel()
-	r := startWithOldRows(t, deployment.Config{})
+// refuseAfterLostSlot leaves unsent rows, no slot, and a sequence that no longer reveals those rows.
+func refuseAfterLostSlot(t *testing.T, config deployment.Config) *rig {
+	t.Helper()
+	r := startWithOldRows(t, config)
 	r.stopRelay()
 	r.reusePositions()
 	r.DropSlot()
 	r.refuse()
 	r.Exec(raiseSQL)
+	return r
+}
+
+// The snapshot that a relay without slot recovery advises sends every row, and ends the halt.
+func TestManualRecoveryEndsARefusal(t *testing.T) {
+	t.Parallel()
+	r := refuseAfterLostSlot(t, deployment.Config{})
 	manual := r.Relay("-slot.recover=false")
 	manual.MustEnd(t, exitOperator)
 	r.relay = r.Relay(append(printed.Options(t, manual.LastError(t)), "-slot.recover=false")...).Streaming(t)
@@ -231,12 +238,7 @@ func TestRefusalOutlastsAStartWithoutRecovery(t *testing.T) {
 // A snapshot of the other tables would end the halt without sending the rows.
 func TestRefusalOutlastsASnapshotWithoutItsTable(t *testing.T) {
 	t.Parallel()
-	r := startWithOldRows(t, deployment.Config{Schemas: []string{"public", "billing"}})
-	r.stopRelay()
-	r.reusePositions()
-	r.DropSlot()
-	r.refuse()
-	r.Exec(raiseSQL)
+	r := refuseAfterLostSlot(t, deployment.Config{Schemas: []string{"public", "billing"}})
 	r.Relay("-slot.recover=false", "-table.include.list", "billing.outbox", "-snapshot.mode", "when_needed").
 		MustEnd(t, exitOperator, "Add public.outbox to -table.include.list")
 
