@@ -57,6 +57,8 @@ func recoverByPolling(fix repair.Step) *repair.Procedure {
 
 const keepSlot = "Do not drop the slot, which may have the only copy of some events"
 
+const olderEventLast = "A resend can leave a key on an older event if its newest row was deleted"
+
 func withoutRecovery() repair.Options { return repair.With("slot.recover", "false") }
 
 func keepRecoveryOff() string {
@@ -78,7 +80,7 @@ func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 		},
 		Alternatives: []repair.Step{
 			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.ForgetLimitSQL()),
-			repair.StartOnce("To resend the table's rows, possibly out of order, and then the slot's events", snapshotFirst()),
+			repair.StartOnce(olderEventLast+". To resend the table's rows, possibly out of order, and then the slot's events", snapshotFirst()),
 			repair.Do(repair.AwaitStreaming),
 			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
 			repair.Do(afterSnapshot()),
@@ -112,7 +114,7 @@ func (s Store) keepIncompleteSlot() *repair.Procedure {
 			repair.Run("To accept the slot", s.ForgetLimitSQL()),
 			repair.StartOnce("To send the slot's events", withoutRecovery()),
 			repair.Do("Let the relay catch up. " + repair.StartWriters + " only then. If it exits instead, follow its new message"),
-			repair.Audit("A resend can leave a key on an older event if its newest row was deleted. If the table has rows"),
+			repair.Audit(olderEventLast + ". If the table has rows"),
 			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
 			repair.Do("Restart the pruner. " + keepRecoveryOff()),
 		},
