@@ -28,6 +28,8 @@ var one = shared.Server[*kafkaserver.Cluster, kafkaserver.Config]{
 		}
 		return log
 	},
+	// By default, a broker that a busy machine stalls for nine seconds is fenced, and its metadata then lists no broker.
+	Config: kafkaserver.Config{Settings: map[string]string{"broker.session.timeout.ms": "60000"}},
 }
 
 // M is what testing.M and goleak.TestingM have in common.

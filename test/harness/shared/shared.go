@@ -19,7 +19,7 @@ import (
 type M interface{ Run() int }
 
 // Server is a kind of servers. A package variable holds it on purpose: a test program has no other place that all its
-// tests reach. C is what a server is like; the zero value is right for the shared one.
+// tests reach. C is what a server is like.
 type Server[T io.Closer, C any] struct {
 	Name    string        // in messages
 	Timeout time.Duration // bounds the start
@@ -29,6 +29,8 @@ type Server[T io.Closer, C any] struct {
 	Log   func(T) string // the end of its log, for a test that failed; may be nil
 	// Clients are the programs with which the suites use such a server.
 	Clients []string
+	// Config describes the server that all tests share.
+	Config C
 
 	once    sync.Once
 	server  T
@@ -42,8 +44,7 @@ func (s *Server[T, C]) Get(t testing.TB) T {
 	need.FullSuite(t, "a "+s.Name)
 	need.InSuites(t, s.Clients...)
 	s.once.Do(func() {
-		var zero C
-		s.server, s.err = s.start(context.Background(), zero)
+		s.server, s.err = s.start(context.Background(), s.Config)
 		s.started = s.err == nil
 	})
 	if s.err != nil {
