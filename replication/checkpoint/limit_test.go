@@ -53,6 +53,23 @@ func TestUncheckedStreamDoesNotOverwriteALimitThatItsSlotHasPassed(t *testing.T)
 	}
 }
 
+// The lock can end after the start has failed to read the halt, but before the stream claims the rows.
+func TestUncheckedStreamDoesNotOverwriteAHalt(t *testing.T) {
+	t.Parallel()
+	db, c, stream := streamedDB(t)
+	const reason = "the sequence was set back"
+	db.Exec(t, `UPDATE outbox_relay SET owner = $1, lease_until = 'infinity'`, reason)
+	stream.Unchecked = storedLimit
+	s, err := Open(t.Context(), c.Config, stream)
+	s.Close()
+	if err == nil || errclass.Reason(err) != pinnedsql.ReasonChanged {
+		t.Errorf("got %v, want the session to end", err)
+	}
+	if got := loadCheckpoints(t, c, db.Connect(t))[0].Halted; got != reason {
+		t.Errorf("the halt is %q, want %q", got, reason)
+	}
+}
+
 // After a crash, the next leader would take the event for delivered, and the pruner would delete its row.
 func TestLimitPassesADeadLetterWithoutACheckpointOnlyOnceItIsStored(t *testing.T) {
 	t.Parallel()
