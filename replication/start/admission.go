@@ -60,7 +60,7 @@ func (a *Admission) Joined(table uint32) bool { return a.atStart != nil && !a.at
 func (a *Admission) Accepts(table uint32) bool {
 	accepted := a.accepted.Load()
 	_, departed := a.departed.Load(table)
-	return accepted == nil || (*accepted)[table] || departed || a.cfg.skipsRows()
+	return accepted == nil || (*accepted)[table] || departed
 }
 
 // NeedsReview reports whether a Review could change anything, if the catalog has these tables.

@@ -97,6 +97,20 @@ func TestJoiningTableWithRowsWaitsForAChoiceWhileTheOthersFlow(t *testing.T) {
 	}
 }
 
+// The manual lets the operator remove the option once the relay streams.
+func TestChoiceToSkipIsRecordedBeforeTheFirstEventOfAJoiningTable(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.relay = r.Relay("-snapshot.mode", "no_data").Streaming(t)
+	r.Exec(`ALTER PUBLICATION outbox_relay ADD TABLE late.outbox`)
+	id := deployment.Query[string](r.Deployment, r.lateEventSQL(2)+` RETURNING id::text`)
+	r.must(r.Consumer.WaitFor(r.Context(), []judge.Committed{{ID: id}}))
+	r.relay.Stop(t)
+	r.Relay("-check").MustEnd(t, 0)
+}
+
 func TestJoiningTableNeedsNoChoiceIfTheSlotHoldsItsRows(t *testing.T) {
 	t.Parallel()
 	r := beforeJoining(t, plainTable, "TABLE public.outbox")
