@@ -16,6 +16,7 @@ type ledger struct {
 	sawSlot       bool
 	sawStream     bool
 	slotHoldsJoin bool
+	snapshots     []string                  // the names that noteSnapshot has got
 	skipped       map[beginnings.Table]bool // the operator has chosen not to send the table's existing rows
 }
 
@@ -38,6 +39,8 @@ type event struct {
 	copies int  // how many snapshots may have read its row
 	polled bool // a first start may have polled it before the change to the stream
 	pruned bool
+
+	beforeLaterSnapshot bool // it committed before a snapshot that was not the first of its table
 
 	// These concern a joining table.
 	unlisted   bool // a publication of all tables had its table before the relays listed it, so they may pass over the event
@@ -66,10 +69,13 @@ func (l *ledger) skip(table beginnings.Table) {
 // noteSnapshot records that a relay has begun to read the rows that exist by now, in one outbox or, if that is "", in all.
 func (l *ledger) noteSnapshot(name string) {
 	for _, e := range l.events {
-		if e.committed && !e.deleted && (name == "" || name == outbox(e.table)) {
+		readsTable := func(snapshot string) bool { return snapshot == "" || snapshot == outbox(e.table) }
+		if e.committed && !e.deleted && readsTable(name) {
 			e.copies++
+			e.beforeLaterSnapshot = slices.ContainsFunc(l.snapshots, readsTable)
 		}
 	}
+	l.snapshots = append(l.snapshots, name)
 }
 
 // noteFirstStream records that a first start with slot recovery has changed from polling to the stream.
@@ -199,10 +205,10 @@ func (l *ledger) judgeKey(arrivals []*event, exactlyOnce bool) string {
 func (l *ledger) mayBeLate(e *event) bool { return e.recovered && !l.mustArrive(e) }
 
 // mayRepeat reports whether the manual allows a duplicate despite exactly-once delivery. A snapshot can be repeated, or
-// read a row that the slot also holds. The events behind a withheld one are replayed. And after an event that the stream
-// cannot match with a row, or that is late, the relay repeats that key's later events.
+// read a row that the slot also holds, or that polling has sent since an earlier snapshot. The events behind a withheld one are
+// replayed. And after an event that the stream cannot match with a row, or that is late, the relay repeats that key's later events.
 func (l *ledger) mayRepeat(e *event, ofItsKey []*event) bool {
-	if e.copies > 1 || (e.copies == 1 && e.mayBeInSlot) || e.replayed {
+	if e.copies > 1 || (e.copies == 1 && e.mayBeInSlot) || (e.tracked && e.beforeLaterSnapshot) || e.replayed {
 		return true
 	}
 	return slices.ContainsFunc(ofItsKey, func(other *event) bool {

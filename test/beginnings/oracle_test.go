@@ -24,6 +24,8 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		rolledBack  = event{inSlot: true}
 		copied      = event{committed: true, inSlot: true, mayBeInSlot: true, copies: 1}
 		onlyCopied  = event{committed: true, copies: 1}
+		beforeFirst = event{committed: true, tracked: true, copies: 1}
+		between     = event{committed: true, tracked: true, copies: 1, beforeLaterSnapshot: true}
 	)
 	for name, c := range map[string]struct {
 		events      []event // of one key
@@ -47,6 +49,8 @@ func TestLedgerFindsEachViolation(t *testing.T) {
 		"a duplicate despite exactly-once":        {events: []event{kept}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
 		"a snapshot repeats a row of the slot":    {events: []event{copied}, arrivals: []int{1, 1}, exactlyOnce: true},
 		"a snapshot's own row is repeated":        {events: []event{onlyCopied}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
+		"a first snapshot repeats a polled row":   {events: []event{beforeFirst}, arrivals: []int{1, 1}, exactlyOnce: true, want: "duplicated"},
+		"a later snapshot repeats a polled row":   {events: []event{between}, arrivals: []int{1, 1}, exactlyOnce: true},
 		"a kept row overtakes, and is repeated":   {events: []event{deleted, polled}, arrivals: []int{2, 1, 2}, exactlyOnce: true},
 		"a polled row is repeated without need":   {events: []event{polled, deleted}, arrivals: []int{1, 1, 2}, exactlyOnce: true, want: "duplicated"},
 		"a polled row is pruned, and repeated":    {events: []event{pruned, polled}, arrivals: []int{1, 2, 1, 2}, exactlyOnce: true},

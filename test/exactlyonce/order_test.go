@@ -87,6 +87,25 @@ func (r *rig) saveProgress(t *testing.T) (restore func()) {
 	return func() { r.db.Exec(t, `DELETE FROM outbox_relay; INSERT INTO outbox_relay TABLE saved`) }
 }
 
+// A relay can die after Kafka has committed the snapshot and newer rows, but before it has recorded any of them.
+func TestRepeatedSnapshotEndsKeyOnItsNewestEvent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, setup{manual: true})
+	r.insertNamed(t, "1")
+	r.applyDDL(t)
+	r.args = append(r.args, "-mode=polling", "-snapshot.mode=initial")
+	restore := r.saveProgress(t)
+	p := r.start(t)
+	r.insertNamed(t, "2")
+	r.requireNamed(t, "1", "2")
+	p.Stop(t)
+
+	restore()
+	r.start(t)
+	r.insertNamed(t, "3")
+	r.requireNamed(t, "1", "2", "1", "2", "3")
+}
+
 func TestRecoveryEndsKeyOnItsNewestEvent(t *testing.T) {
 	t.Parallel()
 	for name, interrupted := range map[string]bool{"at once": false, "killed after the older event": true} {

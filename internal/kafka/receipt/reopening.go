@@ -10,7 +10,7 @@ import (
 // Earlier receipts no longer suppress those. It is committed with the event, so that a successor
 // completes the repair.
 type Reopening struct {
-	key       uint64 // see orderKey
+	key       uint64 // see orderKey and everyKey
 	position  uint64 // of the event
 	polledToo bool   // otherwise only streamed events are sent again
 }
@@ -51,6 +51,13 @@ func decodeReopenings(value []byte) (all []Reopening) {
 	}
 	return all
 }
+
+func (e *Event) reopening(polledToo bool) Reopening {
+	return Reopening{key: e.orderKey(), position: e.Position, polledToo: polledToo}
+}
+
+// everyKey stands for all keys of a polled row's table.
+func (p Place) everyKey() uint64 { return p.Row }
 
 // orderKey is the same for the polled events of one table, topic and key. A collision costs a duplicate.
 func (e *Event) orderKey() uint64 {

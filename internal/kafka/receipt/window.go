@@ -122,9 +122,9 @@ func (w *Window) Match(_ context.Context, e *Event, f Fingerprint) (Verdict, err
 	case e.Record.Key == nil && e.Record.Partition == router.ByKey, e.Position <= e.SharedUpTo: // it has no order
 		return Verdict{}, nil
 	case found || w.mayPrecedeWindow(e):
-		return Verdict{Reopening: w.reopen(e, true)}, nil
+		return Verdict{Reopening: w.reopen(e.reopening(true))}, nil
 	case w.streamed && e.Bypassed:
-		return Verdict{Reopening: w.reopen(e, false)}, nil
+		return Verdict{Reopening: w.reopen(e.reopening(false))}, nil
 	}
 	return Verdict{}, nil
 }
@@ -161,18 +161,27 @@ func (w *Window) mayPrecedeWindow(e *Event) bool {
 	return known && e.Position <= floor.Position
 }
 
-// overtaken reports whether an older event of the same key was sent after the receipt at offset.
+// overtaken reports whether an older event of the same key may have been sent after the receipt at offset.
 func (w *Window) overtaken(e *Event, offset int64) bool {
-	return len(w.reopened) > 0 && slices.ContainsFunc(w.reopened[e.orderKey()], func(o loggedReopening) bool {
+	cancels := func(o loggedReopening) bool {
 		return o.offset > offset && o.position < e.Position && (o.polledToo || !w.ends[offset].polled())
-	})
+	}
+	return len(w.reopened) > 0 && (slices.ContainsFunc(w.reopened[e.orderKey()], cancels) || slices.ContainsFunc(w.reopened[e.everyKey()], cancels))
+}
+
+// ReopenTable must be called for each row of a snapshot. Such a row has no receipt, and is older than all polled rows of its
+// table, so those must follow it again. The result is that of reopen.
+func (w *Window) ReopenTable(at Place) *Reopening {
+	if len(w.listings) == 0 {
+		return nil
+	}
+	return w.reopen(Reopening{key: at.everyKey(), polledToo: true})
 }
 
 // reopen returns what must be committed with the event, or nil if this session has recorded it before.
-func (w *Window) reopen(e *Event, polledToo bool) *Reopening {
-	o := Reopening{key: e.orderKey(), position: e.Position, polledToo: polledToo}
+func (w *Window) reopen(o Reopening) *Reopening {
 	if slices.ContainsFunc(w.reopened[o.key], func(earlier loggedReopening) bool {
-		return earlier.offset == thisSession && earlier.position <= o.position && (earlier.polledToo || !polledToo)
+		return earlier.offset == thisSession && earlier.position <= o.position && (earlier.polledToo || !o.polledToo)
 	}) {
 		return nil
 	}

@@ -98,6 +98,29 @@ func TestSuccessorCompletesRepair(t *testing.T) {
 	requireSent(t, h.window(t, 50), all[79:], nil)
 }
 
+func TestRepeatedSnapshotReopensOnlyItsTable(t *testing.T) {
+	var h history
+	own, others := polledEvents(0, 10), polledFrom("other", 0, events(0, 5, "b"))
+	if o := h.window(t, 50).ReopenTable(own[0].Place); o != nil {
+		t.Errorf("a first snapshot records %+v", o)
+	}
+	h.commit(own, 5)
+	h.commit(others, 5)
+	all := slices.Concat(own, others)
+
+	w := h.window(t, 50)
+	first, second := w.ReopenTable(own[0].Place), w.ReopenTable(own[0].Place)
+	if second != nil {
+		t.Error("each row of the snapshot records a reopening")
+	}
+	requireSent(t, w, all, own)
+
+	h.values = append(h.values, EncodeReopenings([]*Reopening{first}, 1000)...)
+	requireSent(t, h.window(t, 50), all, own) // the relay has died after the snapshot
+	h.relay(t, 50, all)
+	requireSent(t, h.window(t, 50), all, nil)
+}
+
 func TestEventThatTheStreamBypassedReopensItsKey(t *testing.T) {
 	var h history
 	streamed, all := events(0, 30, "a"), polledEvents(0, 30)
