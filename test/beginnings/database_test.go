@@ -26,6 +26,7 @@ type database struct {
 	t      *testing.T
 	plan   beginnings.Plan
 	server *pgserver.Server
+	target string            // the connection string of what is behind the link
 	link   *faultproxy.Proxy // through which the programs connect
 	conn   *pgx.Conn         // of the superuser, past the link
 	tables []beginnings.Table
@@ -37,11 +38,11 @@ func startDatabase(t *testing.T, plan beginnings.Plan) *database {
 		"shared_buffers": "16MB",
 		"autovacuum":     "off", // it would let new rows fill the space of deleted ones, and some rows have only their storage order
 	}})
-	target := d.server.DSN(databaseName)
+	d.target = d.server.DSN(databaseName)
 	if plan.Pooler {
-		target = pooler.StartWithReplication(t, d.server, pooler.Transaction)(databaseName)
+		d.target = pooler.StartWithReplication(t, d.server, pooler.Transaction)(databaseName)
 	}
-	d.link, _ = faultproxy.Before(t, target)
+	d.link, _ = faultproxy.Before(t, d.target)
 	d.conn = d.connect()
 	t.Cleanup(func() { closeConn(d.conn) })
 
@@ -68,6 +69,18 @@ func (d *database) connect() *pgx.Conn {
 		d.t.Fatal(err)
 	}
 	return conn
+}
+
+// acceptsLogin is false while a pooler restarts, or still reports the server's last failure.
+func (d *database) acceptsLogin() bool {
+	ctx, cancel := context.WithTimeout(d.t.Context(), *waitTimeout)
+	defer cancel()
+	conn, err := pgx.Connect(ctx, d.target)
+	if err != nil {
+		return false
+	}
+	defer closeConn(conn)
+	return conn.Ping(ctx) == nil
 }
 
 func closeConn(conn *pgx.Conn) {

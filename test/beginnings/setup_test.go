@@ -52,6 +52,8 @@ func (r *round) runSetup() {
 		case code == exitConfiguration && strings.Contains(output, "run -setup with -slot.recover"):
 			args = append(args, "-slot.recover")
 		case code != exitOperator && r.interruptions.happened > interruptions:
+		case code == exitTransient && r.plan.Pooler && interruptions > 0 && strings.Contains(output, "cannot log in"):
+			r.await("the pooler has recovered from the interruption", r.database.acceptsLogin)
 		case strings.Contains(output, "-print-ddl=adopt") && skippingMode.MatchString(output):
 			r.answerAboutLargeTable(p, output)
 		case code == exitTransient && len(r.application.open) > 0:

@@ -38,6 +38,10 @@ log_connections = 0
 log_disconnections = 0
 `
 
+// restartAfterCrash acts as a service manager does after a segmentation fault. PgBouncer has one if a client disconnects
+// during a replication command: https://github.com/pgbouncer/pgbouncer/pull/1577
+const restartAfterCrash = `while "$0" "$@"; [ $? -eq 139 ]; do :; done`
+
 // Start starts a PgBouncer in transaction mode that ends with the test, and returns how to reach a database of the server through it.
 func Start(t testing.TB, server *pgserver.Server) (dsn func(database string) string) {
 	t.Helper()
@@ -75,7 +79,7 @@ func start(t testing.TB, program string, server *pgserver.Server, mode Mode, ove
 			t.Error(err)
 		}
 	})
-	process, err := child.Start("pgbouncer", exec.Command(program, args...))
+	process, err := child.Start("pgbouncer", exec.Command("sh", append([]string{"-c", restartAfterCrash, program}, args...)...))
 	if err != nil {
 		t.Fatal(err)
 	}
