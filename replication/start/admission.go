@@ -57,7 +57,10 @@ func beginAdmission(ctx context.Context, conn *pgx.Conn, cfg *Config, f *Facts) 
 func (a *Admission) Joined(table uint32) bool { return a.atStart != nil && !a.atStart[table] }
 
 // Accepts reports whether a table's events may be sent. If not, a Review may change that.
-func (a *Admission) Accepts(table uint32) bool {
+func (a *Admission) Accepts(table uint32) bool { return a.Reviewed(table) || a.cfg.skipsRows() }
+
+// Reviewed reports whether a table's events may be sent whatever snapshot.mode says.
+func (a *Admission) Reviewed(table uint32) bool {
 	accepted := a.accepted.Load()
 	_, departed := a.departed.Load(table)
 	return accepted == nil || (*accepted)[table] || departed

@@ -98,7 +98,7 @@ func TestJoiningTableWithRowsWaitsForAChoiceWhileTheOthersFlow(t *testing.T) {
 }
 
 // The manual lets the operator remove the option once the relay streams.
-func TestChoiceToSkipIsRecordedBeforeTheFirstEventOfAJoiningTable(t *testing.T) {
+func TestChoiceToSkipAJoiningTableOutlastsAShutdown(t *testing.T) {
 	t.Parallel()
 	r := beforeJoining(t, plainTable, "TABLE public.outbox")
 	r.relay.Stop(t)

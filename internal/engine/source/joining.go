@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -104,6 +105,28 @@ func (s *stream) withholds(rel *schema.Relation, commit pglogrepl.LSN) (bool, er
 	return !j.passes[table], nil
 }
 
+func (s *stream) review(ctx context.Context, streamed uint32) error {
+	return pgsession.WithConn(ctx, s.settings.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
+		return s.joining.Review(ctx, conn, streamed)
+	})
+}
+
+// finalReviewTimeout keeps a locked table from delaying a shutdown.
+const finalReviewTimeout = 3 * time.Second
+
+// recordSkipped reviews the tables that snapshot.mode=no_data has let pass since the last review, because the next start may lack that option.
+func (s *stream) recordSkipped(ctx context.Context) {
+	unrecorded := func(table uint32) bool { return s.joining.passes[table] && !s.joining.Reviewed(table) }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(s.joining.passes)), unrecorded) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, finalReviewTimeout)
+	defer cancel()
+	if err := s.review(ctx, 0); err != nil {
+		s.report.log.Warn().Err(err).Msg("cannot record a new table; a start without snapshot.mode may ask about its existing rows")
+	}
+}
+
 // reviewInterval is how often the watcher's latest sample is compared with the accepted tables, which takes no query.
 const reviewInterval = time.Second
 
@@ -118,9 +141,7 @@ func (s *stream) reviewTables(ctx context.Context) {
 		if sample := s.report.board.read().slotSample; sample != reviewed && sample != nil && sample.Err == nil {
 			reviewed = sample
 			if gone := j.firstMissingFrom(sample.Facts.Tables); gone != 0 || j.NeedsReview(sample.Facts.Tables) {
-				err := pgsession.WithConn(ctx, s.settings.Polling.Dial, pgsession.NoTimeout, func(ctx context.Context, conn *pgx.Conn) error {
-					return j.Review(ctx, conn, gone)
-				})
+				err := s.review(ctx, gone)
 				if ctx.Err() == nil {
 					failures.observe(err)
 				}
