@@ -195,10 +195,17 @@ func (l *ledger) judgeKey(arrivals []*event, exactlyOnce bool) string {
 		}
 		seen[e], newest = true, max(newest, e.number)
 	}
-	if last := arrivals[len(arrivals)-1]; last.number != newest {
+	if last := arrivals[len(arrivals)-1]; last.number != newest && !outlivesItsSuccessors(last, arrivals) {
 		return fmt.Sprintf("stale: the last record is event %d, but the newest is %d", last.number, newest)
 	}
 	return ""
+}
+
+// outlivesItsSuccessors reports whether a later snapshot has read a row that the pruner has kept, although it has deleted all
+// newer rows of that key. No relay can send those again.
+func outlivesItsSuccessors(e *event, ofItsKey []*event) bool {
+	return e.beforeLaterSnapshot && !e.pruned &&
+		!slices.ContainsFunc(ofItsKey, func(other *event) bool { return other.number > e.number && !other.pruned })
 }
 
 // mayBeLate reports whether a recovery may send a row after newer ones, because no_data has let the stream pass over it.

@@ -49,6 +49,8 @@ func (r *round) runSetup() {
 		case code == exitSuccess:
 			return
 		case code == exitConfiguration && asksAboutRows(output) && r.answer(p, output):
+		case code == exitConfiguration && p.choice != r.operator.choice && strings.Contains(output, "was not finished"):
+			// A relay has begun the snapshot that the operator chose while this setup was running.
 		case code == exitConfiguration && strings.Contains(output, "run -setup with -slot.recover"):
 			args = append(args, "-slot.recover")
 		case code != exitOperator && r.interruptions.happened > interruptions:
