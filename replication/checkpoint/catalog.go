@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jackc/pglogrepl"
+
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
@@ -29,6 +31,7 @@ type catalog struct {
 	publications map[uint32]string
 	setupErr     error // why other tables cannot be tracked
 	surveyedAt   time.Time
+	sought       map[uint32]bool // the tables for which joinStreamed has made a survey
 
 	listed     map[uint32]bool // the tables that had a progress row at the last overview
 	doubts     []string        // stored in those rows
@@ -97,6 +100,25 @@ func (s *Session) join(ctx context.Context) error {
 	}
 	rows = slices.DeleteFunc(rows, func(r progress.Row) bool { return s.ready[r.OID] == nil || s.tables[r.OID] != nil })
 	return s.transact(ctx, func(ctx context.Context) error { return s.track(ctx, rows) })
+}
+
+// joinStreamed starts to track a new table as soon as it has acknowledged rows, without waiting for the next overview. The slot is
+// about to pass those rows, and the next start would take them for missing if no checkpoint had them.
+func (s *Session) joinStreamed(ctx context.Context, acked pglogrepl.LSN) error {
+	s.ledger.acknowledge(acked)
+	due := false
+	for oid := range s.ledger.waitingTables() {
+		if s.tables[oid] == nil && !s.sought[oid] {
+			s.sought[oid], due = true, true
+		}
+	}
+	if !due || !s.tracksRows() {
+		return nil
+	}
+	if err := s.survey(ctx); err != nil {
+		return err
+	}
+	return s.join(ctx)
 }
 
 func (s *Session) track(ctx context.Context, rows []progress.Row) error {

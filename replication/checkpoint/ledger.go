@@ -123,6 +123,13 @@ func (l *ledger) settle(acked pglogrepl.LSN) {
 	}
 }
 
+// acknowledge is settle for a caller that does not hold the mutex.
+func (l *ledger) acknowledge(acked pglogrepl.LSN) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.settle(acked)
+}
+
 // take removes and returns the acknowledged rows of the wanted tables. It reports whether
 // acknowledged rows of any table hold the slot back until allow is called.
 func (l *ledger) take(acked pglogrepl.LSN, wanted func(table uint32) bool) (batches map[uint32]*batch, holding bool) {

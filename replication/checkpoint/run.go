@@ -126,6 +126,9 @@ func (r *runner) step(ctx context.Context) error {
 	if !r.claimed {
 		return r.claimAgain(ctx)
 	}
+	if err := r.joinStreamed(ctx, acked); err != nil {
+		return err
+	}
 	compares := r.sampled
 	r.sampled = !compares && (r.starting() || started.Sub(r.roundAt) >= roundEvery)
 	if r.sampled {
