@@ -256,6 +256,13 @@ func lastError(p *program) string {
 // withheldMessage is how a running relay asks about a table that has joined it.
 const withheldMessage = "the events of a table wait for a choice about its existing rows"
 
+// retriesQuestion reports whether a log line is how a former standby asks. It retries where another relay would exit.
+func retriesQuestion(line string) bool {
+	_, retries := procs.LineField(line, "backoff")
+	problem, _ := procs.LineField(line, "error")
+	return retries && asksAboutRows(problem)
+}
+
 // readLog takes note of a relay's new log lines.
 func (r *round) readLog(p *program) {
 	if p.Mark() == p.linesIn {
@@ -271,6 +278,10 @@ func (r *round) readLog(p *program) {
 			r.ledger.noteSnapshot(table)
 		case message == withheldMessage:
 			p.withheld = true
+			if question, _ := procs.LineField(line, "error"); !p.signaled {
+				r.answerRunningRelay(p, question)
+			}
+		case retriesQuestion(line):
 			if question, _ := procs.LineField(line, "error"); !p.signaled {
 				r.answerRunningRelay(p, question)
 			}
