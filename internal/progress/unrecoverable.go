@@ -67,8 +67,13 @@ func keepRecoveryOff() string {
 
 func snapshotFirst() repair.Options { return withoutRecovery().With("snapshot.mode", "always") }
 
-func afterSnapshot() string {
-	return "Remove " + repair.Option("snapshot.mode") + ", and restart the pruner. " + keepRecoveryOff()
+// throughSnapshot appends the steps that follow a start with snapshotFirst.
+func throughSnapshot(steps ...repair.Step) []repair.Step {
+	return append(steps,
+		repair.Do(repair.AwaitStreaming),
+		repair.Do(repair.WriteAgain+", if the slot lacked any"),
+		repair.Do("Remove "+repair.Option("snapshot.mode")+", and restart the pruner. "+keepRecoveryOff()),
+	)
 }
 
 func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
@@ -78,13 +83,10 @@ func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 			repair.Run(resendReused, statement),
 			repair.Do("Start the relay"),
 		},
-		Alternatives: []repair.Step{
+		Alternatives: throughSnapshot(
 			repair.Run("Deleted rows: instead of these steps, stop the pruner or any other cleanup job. To accept the slot", s.ForgetLimitSQL()),
 			repair.StartOnce(olderEventLast+". To resend the table's rows, possibly out of order, and then the slot's events", snapshotFirst()),
-			repair.Do(repair.AwaitStreaming),
-			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
-			repair.Do(afterSnapshot()),
-		},
+		),
 	}
 }
 
@@ -92,15 +94,12 @@ func (s Store) repairSequenceOrKeepSlot(statement string) *repair.Procedure {
 func (s Store) keepMovedSlot() *repair.Procedure {
 	return &repair.Procedure{
 		Details: []string{keepSlot},
-		Steps: []repair.Step{
+		Steps: throughSnapshot(
 			repair.Do("Stop the pruner or any other cleanup job"),
 			repair.Run("To accept the slot", s.ForgetLimitSQL()),
 			repair.StartOnce("If Debezium has read the slot, omit "+repair.Option("snapshot.mode")+" here. "+
-				"To resend the table's rows before the slot's events", snapshotFirst()),
-			repair.Do(repair.AwaitStreaming),
-			repair.Do(repair.WriteAgain + ", if the slot lacked any"),
-			repair.Do(afterSnapshot()),
-		},
+				olderEventLast+". To resend the table's rows before the slot's events", snapshotFirst()),
+		),
 	}
 }
 
