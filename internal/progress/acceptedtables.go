@@ -93,9 +93,9 @@ func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// JoinsSQL returns a condition for scripts: a table without a progress row is new to a relay that has stored progress.
+// JoinsSQL returns a condition for scripts: a table without a progress row is new to a relay that has run.
 func (s Store) JoinsSQL(table string) string {
-	return s.script(`EXISTS (SELECT FROM $progress WHERE name = $name AND NOT fresh)
+	return s.script(hasRunSQL+`
         AND NOT EXISTS (SELECT FROM $progress WHERE split_part(name, ':', 1) = $name AND state -> 'tables' @> to_jsonb($table::oid::int8))`,
 		"$table", table)
 }

@@ -104,7 +104,8 @@ func (s *Session) join(ctx context.Context) error {
 
 // joinStreamed starts to track a new table as soon as it has acknowledged rows, without waiting for the next overview. The slot is
 // about to pass those rows, and the next start would take them for missing if no checkpoint had them.
-func (s *Session) joinStreamed(ctx context.Context, acked pglogrepl.LSN) error {
+// It reports whether it has looked for such a table.
+func (s *Session) joinStreamed(ctx context.Context, acked pglogrepl.LSN) (looked bool, _ error) {
 	s.ledger.acknowledge(acked)
 	due := false
 	for oid := range s.ledger.waitingTables() {
@@ -113,12 +114,12 @@ func (s *Session) joinStreamed(ctx context.Context, acked pglogrepl.LSN) error {
 		}
 	}
 	if !due || !s.tracksRows() {
-		return nil
+		return false, nil
 	}
 	if err := s.survey(ctx); err != nil {
-		return err
+		return true, err
 	}
-	return s.join(ctx)
+	return true, s.join(ctx)
 }
 
 func (s *Session) track(ctx context.Context, rows []progress.Row) error {
@@ -132,9 +133,13 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 	}
 	// A table that joins a relay with a checkpoint is compared with the stream from its first row.
 	established := s.checkpointed || slices.ContainsFunc(s.sorted(), func(t *table) bool { return t.based })
+	running := len(s.tables) > 0
 	for _, row := range rows {
 		if row.Owner != s.cfg.Owner {
 			return progress.ErrLeaseLost
+		}
+		if running && row.State.JoinedEarly > 0 { // the first checkpoint would take its rows on trust, and only a start asks about that
+			continue
 		}
 		if row.State.Predating == 0 {
 			s.gate.withoutOlderRows.Store(row.OID, true)

@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func newTable(row *progress.Row, numbered *cursor.Table, established bool, now p
 		t.state.FirstLSN, t.state.Renumbered, t.state.Swept = 0, 0, 0
 	}
 	if row.Fresh {
-		t.state.FirstLSN = now
+		t.state.FirstLSN = cmp.Or(row.State.FirstLSN, now)
 	}
 	if !row.HasCheckpoint() {
 		t.since = now
