@@ -256,6 +256,12 @@ func lastError(p *program) string {
 // withheldMessage is how a running relay asks about a table that has joined it.
 const withheldMessage = "the events of a table wait for a choice about its existing rows"
 
+// withholdsWithoutAsking reports whether a log line shows that the joining table's events wait, or have waited, for its snapshot or writers.
+func withholdsWithoutAsking(line string) bool {
+	problem, _ := procs.LineField(line, "error")
+	return strings.HasPrefix(problem, "the snapshot of a new outbox table is postponed") || problem == "the rows of a new outbox table can now be sent"
+}
+
 // retriesQuestion reports whether a log line is how a former standby asks. It retries where another relay would exit.
 func retriesQuestion(line string) bool {
 	_, retries := procs.LineField(line, "backoff")
@@ -281,6 +287,8 @@ func (r *round) readLog(p *program) {
 			if question, _ := procs.LineField(line, "error"); !p.signaled {
 				r.answerRunningRelay(p, question)
 			}
+		case withholdsWithoutAsking(line):
+			p.withheld = true
 		case retriesQuestion(line):
 			if question, _ := procs.LineField(line, "error"); !p.signaled {
 				r.answerRunningRelay(p, question)
