@@ -153,14 +153,16 @@ func TestRelayAtASlowOrClosedGateHoldsNoWalsender(t *testing.T) {
 	}}
 	cfg.Snapshot = start.Always
 	relay.start(t, cfg)
-	// The gate is asked before the relay takes the snapshot lock, and again before the snapshot.
-	for _, admitsSnapshot := range []bool{false, true} {
+	// The gate is asked before the relay takes the snapshot lock, before it waits for the writers, and before the snapshot.
+	for _, admitsWait := range []bool{false, true} {
 		<-asked
 		awaitNoWalsender(t, db)
 		verdicts <- true
 		<-asked
-		verdicts <- admitsSnapshot
+		verdicts <- admitsWait
 	}
+	<-asked
+	verdicts <- true
 	relay.mustLead(t)
 }
 
