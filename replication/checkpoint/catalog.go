@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pglogrepl"
-
 	"github.com/outbox-relay/outbox-relay/internal/base/repair"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
 	"github.com/outbox-relay/outbox-relay/internal/postgres/errclass"
@@ -102,13 +100,12 @@ func (s *Session) join(ctx context.Context) error {
 	return s.transact(ctx, func(ctx context.Context) error { return s.track(ctx, rows) })
 }
 
-// joinStreamed starts to track a new table as soon as it has acknowledged rows, without waiting for the next overview. The slot is
+// joinStreamed starts to track a new table as soon as the stream sends its rows, without waiting for the next overview. The slot is
 // about to pass those rows, and the next start would take them for missing if no checkpoint had them.
 // It reports whether it has looked for such a table.
-func (s *Session) joinStreamed(ctx context.Context, acked pglogrepl.LSN) (looked bool, _ error) {
-	s.ledger.acknowledge(acked)
+func (s *Session) joinStreamed(ctx context.Context) (looked bool, _ error) {
 	due := false
-	for oid := range s.ledger.waitingTables() {
+	for oid := range s.ledger.unstoredTables() {
 		if s.tables[oid] == nil && !s.sought[oid] {
 			s.sought[oid], due = true, true
 		}
@@ -138,7 +135,9 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 		if row.Owner != s.cfg.Owner {
 			return progress.ErrLeaseLost
 		}
-		if running && row.State.JoinedEarly > 0 { // the first checkpoint would take its rows on trust, and only a start asks about that
+		// The first checkpoint would take the table's rows on trust. That needs an answer to the question about
+		// them, which a start requires, and without which the stream sends no event of the table.
+		if running && row.State.JoinedEarly > 0 && !s.sought[row.OID] {
 			continue
 		}
 		if row.State.Predating == 0 {

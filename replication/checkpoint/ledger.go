@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -123,13 +124,6 @@ func (l *ledger) settle(acked pglogrepl.LSN) {
 	}
 }
 
-// acknowledge is settle for a caller that does not hold the mutex.
-func (l *ledger) acknowledge(acked pglogrepl.LSN) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.settle(acked)
-}
-
 // take removes and returns the acknowledged rows of the wanted tables. It reports whether
 // acknowledged rows of any table hold the slot back until allow is called.
 func (l *ledger) take(acked pglogrepl.LSN, wanted func(table uint32) bool) (batches map[uint32]*batch, holding bool) {
@@ -182,6 +176,20 @@ func (l *ledger) waitingTables() map[uint32]bool {
 			tables[table] = true
 		}
 	}
+	return tables
+}
+
+// unstoredTables is waitingTables with the tables whose positions are not acknowledged yet.
+func (l *ledger) unstoredTables() map[uint32]bool {
+	tables := make(map[uint32]bool)
+	l.mu.Lock()
+	for _, r := range l.inFlight {
+		if r.numbered {
+			tables[r.table] = true
+		}
+	}
+	l.mu.Unlock()
+	maps.Copy(tables, l.waitingTables()) // second, because rows move there
 	return tables
 }
 

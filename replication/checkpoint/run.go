@@ -126,7 +126,7 @@ func (r *runner) step(ctx context.Context) error {
 	if !r.claimed {
 		return r.claimAgain(ctx)
 	}
-	if _, err := r.joinStreamed(ctx, acked); err != nil {
+	if _, err := r.joinStreamed(ctx); err != nil {
 		return err
 	}
 	compares := r.sampled

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+	"github.com/outbox-relay/outbox-relay/test/harness/judge"
 )
 
 // These tables join a relay that has not finished its start.
@@ -72,27 +73,46 @@ func TestExportedSnapshotIsNotUsedForATableThatWasPublishedMeanwhile(t *testing.
 	r.RequireDelivered()
 }
 
-// A relay that finds a slot takes the existing rows on trust in its first checkpoint. The setup has promised to send these.
-func TestTableThatJoinsBeforeTheFirstCheckpointIsSentFromItsFirstRow(t *testing.T) {
-	t.Parallel()
+// joinBeforeFirstCheckpoint returns a running relay whose first checkpoint waits until acceptTopic is called.
+// The table late.outbox was set up with one row, and has got a second since.
+func joinBeforeFirstCheckpoint(t *testing.T, setupExitCode int, options ...string) (r *rig, acceptTopic func()) {
+	t.Helper()
 	config := deployment.Config{Table: numberedTable, Schemas: []string{"public", "late"}, FakeKafka: true}
-	r := &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
+	r = &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
 	r.Exec(`CREATE PUBLICATION outbox_relay FOR TABLE public.outbox WITH (publish = 'insert')`)
 	r.Exec(`SELECT pg_create_logical_replication_slot('outbox_relay', 'pgoutput')`)
 	r.SetUp(onlyFirstTable...)
 	r.Exec(`ALTER TABLE late.outbox RENAME TO unlisted`)
-	accept := r.RejectTopic(r.Topic("public"))
+	acceptTopic = r.RejectTopic(r.Topic("public"))
 	r.Exec(r.InsertSQL())
-	const pattern = `-table.include.list=.*[.]outbox`
-	r.relay = r.Relay(pattern).Streaming(t)
+	options = append(options, `-table.include.list=.*[.]outbox`)
+	r.relay = r.Relay(options...).Streaming(t)
 
 	r.Exec(`ALTER TABLE late.unlisted RENAME TO outbox`)
 	r.Exec(r.lateEventSQL(1))
-	r.Relay(pattern, "-setup", "-setup.url", r.AdminURL()).AwaitEnd(t, deployment.Timeout)
+	r.Relay(append(options, "-setup", "-setup.url", r.AdminURL())...).MustEnd(t, setupExitCode)
 	r.Await(`SELECT owner IS NOT NULL AND (SELECT bool_and(fresh) FROM outbox_relay) FROM outbox_relay WHERE outbox = 'late.outbox'::regclass`)
 	r.Exec(r.lateEventSQL(2))
+	return r, acceptTopic
+}
 
-	accept()
+// A relay that finds a slot takes the existing rows on trust in its first checkpoint. Nobody has chosen that for these.
+func TestTableThatJoinsBeforeTheFirstCheckpointIsSentFromItsFirstRow(t *testing.T) {
+	t.Parallel()
+	r, acceptTopic := joinBeforeFirstCheckpoint(t, 2)
+	acceptTopic()
+	r.RequireDelivered()
+}
+
+func TestSkippedRowOfAnEarlyTableDoesNotFollowItsSuccessor(t *testing.T) {
+	t.Parallel()
+	r, acceptTopic := joinBeforeFirstCheckpoint(t, 0, "-snapshot.mode=no_data")
+	r.Exec(`DELETE FROM audit.ledger WHERE key = 'late' AND body ->> 'version' = '1'`) // the judge then rejects that record
+	successor := deployment.Query[string](r.Deployment, `SELECT id::text FROM late.outbox WHERE position = 2`)
+	r.must(r.Consumer.WaitFor(r.Context(), []judge.Committed{{ID: successor}}))
+
+	acceptTopic()
+	r.Await(`SELECT mode = 'replication' AND NOT fresh AND done = 2 AND gap_lo = '{}' FROM outbox_relay WHERE outbox = 'late.outbox'::regclass`)
 	r.RequireDelivered()
 }
 
