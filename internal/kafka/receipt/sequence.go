@@ -98,7 +98,8 @@ func (s *Sequence) readAhead(ctx context.Context) error {
 // the newest one that ends before the event, or than polledLimit polled events.
 //
 // It collects the polled events on its way, provided that a stream has been at the event's place before.
-// Otherwise, the event is new, and could only match an identical one at a reused position.
+// Otherwise, the event is new, and could only match an identical one at a reused position. It leaves out those that
+// were polled before the match, because they must be repeated if they are successors of the event.
 func (s *Sequence) search(ctx context.Context, at Place, matches func(Fingerprint) bool) (found bool, err error) {
 	var polled []Fingerprint
 	revisited := false
@@ -116,6 +117,7 @@ func (s *Sequence) search(ctx context.Context, at Place, matches func(Fingerprin
 				revisited = true
 				if i := slices.IndexFunc(r.Fingerprints, matches); i >= 0 {
 					found, s.expected, s.next = true, slices.Clone(r.Fingerprints[i+1:]), offset+1
+					polled = polled[:newer]
 				}
 			}
 			return nil

@@ -186,6 +186,19 @@ func TestSequenceReplaysAcrossPolledEvents(t *testing.T) {
 	}
 }
 
+// At a first start, the stream sends an event whose row was deleted, and must then repeat the polled successor.
+func TestSequenceRepeatsAPolledEventThatAnOlderOneHasFollowed(t *testing.T) {
+	var h history
+	ofOneKey := sameKey(events(0, 5, "a"))
+	deleted, successor := ofOneKey[:1], ofOneKey[1:]
+	h.commit(polledFrom("", 0, successor), 1)
+	h.commit(deleted, 1)
+	requireSent(t, NewSequence(h.log(), testHasher), ofOneKey, successor)
+
+	h.commit(successor, 1)
+	requireSent(t, NewSequence(h.log(), testHasher), ofOneKey, nil)
+}
+
 func TestPolledRowsShareAReceiptOnlyWithinTheirTable(t *testing.T) {
 	first := PolledPlace("orders", &Origin{}, 1)
 	for table, want := range map[string]bool{"orders": true, "payments": false} {
