@@ -154,15 +154,16 @@ func TestRelayAtASlowOrClosedGateHoldsNoWalsender(t *testing.T) {
 	cfg.Snapshot = start.Always
 	relay.start(t, cfg)
 	// The gate is asked before the relay takes the snapshot lock, before it waits for the writers, and before the snapshot.
-	for _, admitsWait := range []bool{false, true} {
-		<-asked
-		awaitNoWalsender(t, db)
-		verdicts <- true
-		<-asked
-		verdicts <- admitsWait
+	// It closes before each of the last two.
+	for _, attempt := range [][]bool{{true, false}, {true, true, false}, {true, true}} {
+		for step, verdict := range attempt {
+			<-asked
+			if step == 0 {
+				awaitNoWalsender(t, db)
+			}
+			verdicts <- verdict
+		}
 	}
-	<-asked
-	verdicts <- true
 	relay.mustLead(t)
 }
 
