@@ -135,8 +135,8 @@ func (s *Session) track(ctx context.Context, rows []progress.Row) error {
 		if row.Owner != s.cfg.Owner {
 			return progress.ErrLeaseLost
 		}
-		// The first checkpoint would take the table's rows on trust. That needs an answer to the question about
-		// them, which a start requires, and without which the stream sends no event of the table.
+		// The first checkpoint would take this table's rows on trust, which only the operator may choose. A relay that has
+		// started with the table, or has streamed one of its events, has that choice.
 		if running && row.State.JoinedEarly > 0 && !s.sought[row.OID] {
 			continue
 		}
