@@ -93,10 +93,12 @@ func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// JoinsSQL returns a condition for scripts: a table without a progress row is new to a relay that has run.
-func (s Store) JoinsSQL(table string) string {
-	return s.script(hasRunSQL+`
-        AND NOT EXISTS (SELECT FROM $progress WHERE split_part(name, ':', 1) = $name AND state -> 'tables' @> to_jsonb($table::oid::int8))`,
+// HasRunSQL returns a condition for scripts: the relay has stored progress, or is about to.
+func (s Store) HasRunSQL() string { return s.script(hasRunSQL) }
+
+// AcceptedSQL returns a condition for scripts: the relay has accepted a table that has no progress row.
+func (s Store) AcceptedSQL(table string) string {
+	return s.script(`EXISTS (SELECT FROM $progress WHERE split_part(name, ':', 1) = $name AND state -> 'tables' @> to_jsonb($table::oid::int8))`,
 		"$table", table)
 }
 

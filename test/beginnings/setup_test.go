@@ -58,6 +58,8 @@ func (r *round) runSetup() {
 			r.await("the pooler has recovered from the interruption", r.database.acceptsLogin)
 		case strings.Contains(output, "-print-ddl=adopt") && skippingMode.MatchString(output):
 			r.answerAboutLargeTable(p, output)
+		case strings.Contains(output, "-print-ddl=adopt") && strings.Contains(output, "would overtake"):
+			r.numberJoiningTable() // the other advice is to wait for the stream, which may need later steps of the plan
 		case code == exitTransient && len(r.application.open) > 0:
 			r.commitAll()
 		default:
@@ -73,6 +75,10 @@ func (r *round) answerAboutLargeTable(p *program, advice string) {
 		r.answer(p, advice)
 		return
 	}
+	r.numberJoiningTable()
+}
+
+func (r *round) numberJoiningTable() {
 	script := r.printDDL([]beginnings.Table{beginnings.Joining}, "-print-ddl=adopt", "-mode=polling")
 	r.commitAll()
 	psql := exec.CommandContext(wait.Context(r.t, *waitTimeout), "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", r.database.server.DSN(databaseName))
@@ -84,11 +90,16 @@ func (r *round) answerAboutLargeTable(p *program, advice string) {
 
 // printDDL names the tables, because some forms accept no pattern.
 func (r *round) printDDL(tables []beginnings.Table, args ...string) string {
-	p, code := r.runCommand(append(args, "-table.include.list="+outboxes(tables))...)
-	if code != exitSuccess {
-		r.t.Fatalf("%s has exited with code %d:\n%s", p, code, p.Stderr())
+	for {
+		interruptions := r.interruptions.happened
+		p, code := r.runCommand(append(args, "-table.include.list="+outboxes(tables))...)
+		if code == exitSuccess {
+			return p.Stdout()
+		}
+		if r.interruptions.happened == interruptions {
+			r.t.Fatalf("%s has exited with code %d:\n%s", p, code, p.Stderr())
+		}
 	}
-	return p.Stdout()
 }
 
 // check answers a question of -check. Its other findings depend on the parts that are still missing, and are not judged.

@@ -1,0 +1,124 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
+)
+
+// These tables join a relay with slot recovery, and are too large for -setup to number their rows.
+
+const skipRows = "-snapshot.mode=no_data"
+
+// withLargeTable sets up only public.outbox. The table late.outbox has no position, and is not published.
+func withLargeTable(t *testing.T) *rig {
+	t.Helper()
+	config := deployment.Config{Table: numberedTable, Schemas: []string{"public", "late"}, FakeKafka: true}
+	r := &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
+	r.SetUp(onlyFirstTable...)
+	r.Exec(`ALTER TABLE late.outbox DROP position, ADD padding text DEFAULT repeat('x', 800), SET (fillfactor = 10, autovacuum_enabled = off)`)
+	r.Exec(`BEGIN; DO $$ BEGIN FOR i IN 1..1100 LOOP ` + r.lateEventSQL(0) + `; END LOOP; END $$; ROLLBACK`)
+	return r
+}
+
+// beforeLargeTableJoins also starts a relay, which has created its slot, and polls until acceptTopic is called.
+func beforeLargeTableJoins(t *testing.T) (r *rig, acceptTopic func()) {
+	t.Helper()
+	r = withLargeTable(t)
+	acceptTopic = r.RejectTopic(r.Topic("public"))
+	r.Exec(r.InsertSQL())
+	r.relay = r.Relay(onlyFirstTable...)
+	r.awaitLog(0, "replication slot created")
+	r.Await(`SELECT bool_and(NOT fresh) FROM outbox_relay`)
+	return r, acceptTopic
+}
+
+// setUpLargeTable runs -setup for both tables.
+func (r *rig) setUpLargeTable(snapshotMode string, exitCode int, phrases ...string) {
+	r.t.Helper()
+	r.Relay(snapshotMode, "-slot.recover", "-setup", "-setup.url", r.AdminURL()).MustEnd(r.t, exitCode, phrases...)
+}
+
+// numberRows runs the SQL that the refusal of -setup recommends.
+func (r *rig) numberRows(snapshotMode string) {
+	r.t.Helper()
+	r.ApplyDDL(snapshotMode, "-mode=polling", "-print-ddl=adopt")
+}
+
+// requireLargeTableDelivered writes another event to that table, and restarts the relay for both tables.
+func (r *rig) requireLargeTableDelivered(acceptTopic func()) {
+	r.t.Helper()
+	r.Exec(r.lateEventSQL(2))
+	acceptTopic()
+	r.relay.Stop(r.t)
+	r.relay = r.Relay(skipRows).Streaming(r.t)
+	r.RequireDelivered()
+}
+
+// Polling would send the table's new rows first, and the stream would then send the older events.
+func TestNewRowsDoNotOvertakeEventsWithoutAPosition(t *testing.T) {
+	t.Parallel()
+	for name, followAdvice := range map[string]func(r *rig, acceptTopic func()){
+		"number the rows": func(r *rig, _ func()) { r.numberRows(skipRows) },
+		"wait for the stream": func(r *rig, acceptTopic func()) {
+			acceptTopic()
+			r.awaitLog(0, "confirmed_lsn")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, acceptTopic := beforeLargeTableJoins(t)
+			r.Exec(publishLateSQL)
+			r.Exec(r.lateEventSQL(1))
+			r.setUpLargeTable(skipRows, 2, "would overtake", "confirmed_lsn", "-mode polling -print-ddl=adopt")
+
+			followAdvice(r, acceptTopic)
+			r.setUpLargeTable(skipRows, 0)
+			r.requireLargeTableDelivered(acceptTopic)
+		})
+	}
+}
+
+func TestUnpublishedTableJoinsWhileTheRelayPolls(t *testing.T) {
+	t.Parallel()
+	r, acceptTopic := beforeLargeTableJoins(t)
+	r.setUpLargeTable(skipRows, 0)
+	r.requireLargeTableDelivered(acceptTopic)
+}
+
+// A polling relay rejects these modes, but the advice adds -mode polling only to print some SQL.
+func TestRowsCanBeNumberedWithEverySnapshotMode(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"-snapshot.mode=always", "-snapshot.mode=initial_only"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			r, acceptTopic := beforeLargeTableJoins(t)
+			r.Exec(r.lateEventSQL(1))
+			r.setUpLargeTable(mode, 2, "-mode polling -print-ddl=adopt")
+
+			r.numberRows(mode)
+			r.setUpLargeTable(mode, 0)
+			r.requireLargeTableDelivered(acceptTopic)
+		})
+	}
+}
+
+// A relay asks about existing rows before it stores any progress, and not again. The setup must ask about a table that comes in between.
+func TestSetupAsksAboutALargeTableThatAStartingRelayMayNotSee(t *testing.T) {
+	t.Parallel()
+	for name, statement := range map[string]string{
+		"the relay has the lease": `UPDATE outbox_relay SET owner = 'a relay', version = 1`,
+		"the table is newer than the setup": `ALTER TABLE late.outbox RENAME TO template;
+			CREATE TABLE late.outbox (LIKE late.template INCLUDING ALL) WITH (fillfactor = 10);
+			INSERT INTO late.outbox (id, aggregatetype, aggregateid, type) SELECT gen_random_uuid(), 'a', 'b', 'c' FROM generate_series(1, 1100)`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := withLargeTable(t)
+			r.Exec(r.lateEventSQL(1))
+			r.Exec(statement)
+			r.Relay("-slot.recover", "-setup", "-setup.url", r.AdminURL()).MustEnd(t, 2, "were already sent", "-print-ddl=adopt", "no_data")
+			r.setUpLargeTable(skipRows, 0, "will not be sent")
+		})
+	}
+}
