@@ -56,10 +56,10 @@ func (r *round) runSetup() {
 		case code != exitOperator && r.interruptions.happened > interruptions:
 		case code == exitTransient && r.plan.Pooler && interruptions > 0 && strings.Contains(output, "cannot log in"):
 			r.await("the pooler has recovered from the interruption", r.database.acceptsLogin)
-		case strings.Contains(output, "-print-ddl=adopt") && skippingMode.MatchString(output):
-			r.answerAboutLargeTable(p, output)
 		case strings.Contains(output, "-print-ddl=adopt") && strings.Contains(output, "would overtake"):
 			r.numberJoiningTable() // the other advice is to wait for the stream, which may need later steps of the plan
+		case strings.Contains(output, "-print-ddl=adopt") && skippingMode.MatchString(output):
+			r.answerAboutLargeTable(p, output)
 		case code == exitTransient && len(r.application.open) > 0:
 			r.commitAll()
 		default:

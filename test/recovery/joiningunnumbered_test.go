@@ -70,7 +70,7 @@ func TestNewRowsDoNotOvertakeEventsWithoutAPosition(t *testing.T) {
 			r, acceptTopic := beforeLargeTableJoins(t)
 			r.Exec(publishLateSQL)
 			r.Exec(r.lateEventSQL(1))
-			r.setUpLargeTable(skipRows, 2, "would overtake", "confirmed_lsn", "-mode polling -print-ddl=adopt")
+			r.setUpLargeTable(skipRows, 2, "would overtake", "no_data", "confirmed_lsn", "-mode polling -print-ddl=adopt")
 
 			followAdvice(r, acceptTopic)
 			r.setUpLargeTable(skipRows, 0)
