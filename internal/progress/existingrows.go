@@ -11,6 +11,9 @@ import (
 // AboutExistingRows is the reason of RequireSnapshotMode's error, and the name of its finding.
 const AboutExistingRows = "existing_rows"
 
+// AwaitsChoiceMessage is logged with that reason by a relay that keeps sending its other tables.
+const AwaitsChoiceMessage = "the events of a table wait for a choice about its existing rows"
+
 // RequireSnapshotMode returns the error that stops a first start which would pass over the rows of some tables, or nil if
 // there are no such tables. No default is safe: sending the rows may replay a history that another program has delivered,
 // and rows that are sent after the first start follow newer events of their keys.

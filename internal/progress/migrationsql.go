@@ -43,16 +43,20 @@ func (s Store) fromRelaySQL() string {
 	return "\n    FROM " + s.RelayNameSQL() + " " + RelayName
 }
 
-// firstStateSQL returns the column state of a new row.
-func (s Store) firstStateSQL(recovers bool) string {
-	if !recovers && s.Migration == nil {
+// firstState is the column state of a new row.
+type firstState struct {
+	Recover   bool       `json:"recover,omitempty"`
+	SkipsRows bool       `json:"skips_rows,omitempty"`
+	Migration *Migration `json:"migration,omitempty"`
+}
+
+func (s Store) firstStateSQL(state firstState) string {
+	state.Migration = s.Migration
+	if state == (firstState{}) {
 		return "NULL::jsonb"
 	}
-	state, _ := json.Marshal(struct { //nolint:errchkjson // it has only strings and a Boolean
-		Recover   bool       `json:"recover,omitempty"`
-		Migration *Migration `json:"migration,omitempty"`
-	}{recovers, s.Migration})
-	return pgsession.Literal(string(state)) + "::jsonb"
+	encoded, _ := json.Marshal(state) //nolint:errchkjson // it has only strings and Booleans
+	return pgsession.Literal(string(encoded)) + "::jsonb"
 }
 
 const addFirstRowSQL = `WITH evidence AS (

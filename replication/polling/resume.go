@@ -12,9 +12,10 @@ import (
 
 // resume continues from a stored row, after checking that it still fits the table's numbering.
 // While the table is locked, it fails and can be called again. Once it has succeeded, it does nothing.
+// It also succeeds if it withholds the table instead.
 func (s *Source) resume(ctx context.Context, o *outbox) error {
 	row := o.unresumed
-	if row == nil {
+	if row == nil || o.withheld.Load() {
 		return nil
 	}
 	if row.State.Unchecked != nil {
@@ -43,6 +44,9 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	var reset *cursor.Reset
 	started := time.Now()
 	err := pinnedsql.OnTable(ctx, s.conn, func(ctx context.Context) (err error) {
+		if err := s.withholdIfUndecided(ctx, o, row); err != nil || o.withheld.Load() {
+			return err
+		}
 		if seen, reset, err = row.Check(ctx, s.conn, o.numbered); err != nil {
 			return err
 		}
@@ -63,7 +67,7 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 		o.auditDue = seen.Last != row.Done || !o.vanished.settled() || seen.Unexamined(&o.acked).Len() > 0 || o.descent.rest.Pending()
 		return s.warnAboutOlderRows(ctx, o, row)
 	})
-	if err != nil {
+	if err != nil || o.withheld.Load() {
 		return err
 	}
 	o.read, o.unresumed, o.stored.Urgent = o.acked.Clone(), nil, true

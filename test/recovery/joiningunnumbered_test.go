@@ -102,23 +102,3 @@ func TestRowsCanBeNumberedWithEverySnapshotMode(t *testing.T) {
 		})
 	}
 }
-
-// A relay asks about existing rows before it stores any progress, and not again. The setup must ask about a table that comes in between.
-func TestSetupAsksAboutALargeTableThatAStartingRelayMayNotSee(t *testing.T) {
-	t.Parallel()
-	for name, statement := range map[string]string{
-		"the relay has the lease": `UPDATE outbox_relay SET owner = 'a relay', version = 1`,
-		"the table is newer than the setup": `ALTER TABLE late.outbox RENAME TO template;
-			CREATE TABLE late.outbox (LIKE late.template INCLUDING ALL) WITH (fillfactor = 10);
-			INSERT INTO late.outbox (id, aggregatetype, aggregateid, type) SELECT gen_random_uuid(), 'a', 'b', 'c' FROM generate_series(1, 1100)`,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := withLargeTable(t)
-			r.Exec(r.lateEventSQL(1))
-			r.Exec(statement)
-			r.Relay("-slot.recover", "-setup", "-setup.url", r.AdminURL()).MustEnd(t, 2, "were already sent", "-print-ddl=adopt", "no_data")
-			r.setUpLargeTable(skipRows, 0, "will not be sent")
-		})
-	}
-}

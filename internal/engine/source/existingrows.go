@@ -13,11 +13,14 @@ import (
 	"github.com/outbox-relay/outbox-relay/internal/progress/eligibility"
 )
 
-// findPassedOver returns the tables that have rows below the position at which the setup lets a first start begin to poll.
-// It includes those that cannot be polled yet, because the first start is over by the time they are repaired.
-func (s *Settings) findPassedOver(ctx context.Context, conn *pgx.Conn, tables []*eligibility.Table) (filled []dbstate.Name, _ error) {
+// findPassedOver returns the tables that have rows below the position at which the setup lets the relay begin to poll, including
+// those that cannot be polled yet. A first start needs a snapshot.mode of its own, whereas the setup's counts for a table that joins later.
+func (s *Settings) findPassedOver(ctx context.Context, conn *pgx.Conn, state State, tables []*eligibility.Table) (filled []dbstate.Name, _ error) {
 	for _, t := range tables {
 		if t.Mode != string(progress.Polls) || !t.Fresh { // another relay may just have started, and moved that position
+			continue
+		}
+		if t.SkipsRows && !state.Unstarted {
 			continue
 		}
 		condition := dbstate.AnyRow

@@ -155,8 +155,7 @@ func (s *stream) reviewTables(ctx context.Context) {
 		}
 		if choice := j.Choice(); errorText(choice) != logged && due == nil {
 			if logged = errorText(choice); choice != nil {
-				s.report.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).
-					Msg("the events of a table wait for a choice about its existing rows")
+				s.report.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).Msg(progress.AwaitsChoiceMessage)
 			}
 		}
 		if backoff.Sleep(ctx, reviewInterval) != nil {

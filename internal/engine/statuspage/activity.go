@@ -5,6 +5,7 @@ import (
 
 	"github.com/outbox-relay/outbox-relay/internal/engine/health"
 	"github.com/outbox-relay/outbox-relay/internal/engine/source"
+	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
 // isOnlyWorking reports that a relay fails /readyz only because its activity lasts, or is between two of its sessions.
@@ -91,9 +92,13 @@ func obstructed(v *health.Status) Words {
 			Advice: sentences("List only your real standbys there. The relay then resumes by itself.", synchronousStandbys.see()),
 		}
 	case source.ExistingRows:
+		detail := withheld
+		if v.Mode == progress.Polls {
+			detail = withheldInTable
+		}
 		return Words{
 			Title:  "Waiting for a choice about existing rows.",
-			Detail: withheld,
+			Detail: detail,
 			Advice: sentences("Set snapshot.mode as described below, and restart the relay.", existingRows.see()),
 		}
 	default:
@@ -108,6 +113,7 @@ func obstructed(v *health.Status) Words {
 const (
 	waitsForStandby = "A setting makes PostgreSQL wait for a standby that does not confirm, so no events are delivered. They stay in PostgreSQL."
 	withheld        = "The events of a new table are withheld. The other tables flow, but the slot retains WAL, and their events will arrive again."
+	withheldInTable = "The events of a new table wait in that table. The other tables are polled."
 )
 
 func capitalized(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }

@@ -82,6 +82,10 @@ var states = []struct {
 		func(v *health.Status) { v.Obstacle = source.StandbyNames }), Bad, "Waiting for a setting to change.",
 		"Since 11:59:55 UTC, for 5.0 s. synchronous_standby_names matches the relay, so it does not stream. The events wait in the slot, which retains WAL."},
 	{"table waits for a choice", withheldBy(source.ExistingRows), Bad, "Waiting for a choice about existing rows.", withheld},
+	{"polled table waits for a choice", func(v *health.Status) {
+		withheldBy(source.ExistingRows)(v)
+		v.Mode = progress.Polls
+	}, Bad, "Waiting for a choice about existing rows.", withheldInTable},
 	{"table waits for a lock", withheldBy(source.NewTable), Bad, "Waiting to send a new table.", withheld},
 
 	{"unused slot", func(v *health.Status) { v.Mode, v.UnusedSlot = progress.Polls, &source.SlotUsage{} }, Wait, "Polling.", "3 events in flight."},

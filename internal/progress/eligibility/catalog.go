@@ -23,6 +23,8 @@ type Table struct {
 	Gaps  int64 // positions in them
 	Fresh bool
 	Owner string // of the lease
+
+	SkipsRows bool // see progress.Durable.SkipsRows
 }
 
 // Hazards returns the ways in which the table can lose rows before they are polled, with their repairs.

@@ -99,6 +99,7 @@ func addProgress(ctx context.Context, conn *pgx.Conn, c *progress.Config, tables
 		switch t := byOID[row.OID]; {
 		case t != nil:
 			t.Mode, t.Done, t.Gaps, t.Fresh, t.Owner = row.Mode, row.Done, row.Gaps, row.Fresh, row.Owner
+			t.SkipsRows = row.SkipsRows
 		case row.Dropped:
 			stored.dropped = true
 		default:

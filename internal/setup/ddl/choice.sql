@@ -3,7 +3,7 @@ DECLARE
     has_rows boolean;
 BEGIN
     IF existing.fresh IS NULL AND NOT (has_column AND $streams)
-        AND $joins
+        AND $has_run
         AND NOT $accepted
     THEN
         $find_rows

@@ -3,7 +3,7 @@ DECLARE
     has_rows boolean;
 BEGIN
     IF has_column AND existing.fresh IS NULL
-        AND $joins
+        AND $has_run
     THEN
         EXECUTE format('SELECT EXISTS (SELECT FROM %s t WHERE t.%I < 1)', target, $attribute) INTO has_rows;
     END IF;
