@@ -20,7 +20,7 @@ func (s *Source) withholdIfUndecided(ctx context.Context, o *outbox, row *progre
 	found, err := o.MayHaveRows(ctx, s.conn, fmt.Sprintf("%s <= %d", pgsession.Quote(s.cfg.Position), row.Done))
 	if found {
 		o.withheld.Store(true)
-		o.log.Error().Err(chooseSnapshotMode([]dbstate.Name{o.Name})).Str("reason", progress.AboutExistingRows).Msg(progress.AwaitsChoiceMessage)
+		o.log.Error().Err(s.chooseSnapshotMode([]dbstate.Name{o.Name})).Str("reason", progress.AboutExistingRows).Msg(progress.AwaitsChoiceMessage)
 	}
 	return err
 }
@@ -36,11 +36,14 @@ func (s *Source) Choice() error {
 	if len(withheld) == 0 {
 		return nil
 	}
-	return chooseSnapshotMode(withheld)
+	return s.chooseSnapshotMode(withheld)
 }
 
-func chooseSnapshotMode(tables []dbstate.Name) error {
+func (s *Source) chooseSnapshotMode(tables []dbstate.Name) error {
 	choice := progress.ChooseSnapshotMode(tables)
 	choice.Details = []string{"The new rows of such a table wait until you choose and restart the relay"}
+	if s.untilSlot {
+		choice.Details = append(choice.Details, "Until then, the relay keeps polling, and its slot retains WAL")
+	}
 	return choice.Problem()
 }

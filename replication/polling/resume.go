@@ -29,7 +29,10 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	o.acked, o.ages.sightings = row.Clone(), s.standbyAges.after(row)
 	o.durable = row.State.Durable
 	o.durable.FirstStart = s.handover.firstStart
-	o.durable.Predating = 0 // polling reads those rows first
+	o.durable.Predating = 0                    // polling reads those rows first
+	if row.Fresh && !s.asks && !s.cfg.Before { // the row stays fresh until the earlier events of all tables are acknowledged
+		o.durable.SkipsRows = true
+	}
 	if row.Fresh && o.durable.AckedAbove == nil {
 		o.durable.AckedAbove = new(row.Done)
 	}

@@ -115,3 +115,23 @@ func TestPollerSkipsTheRowsOfATableThatWasSetUpWithNoData(t *testing.T) {
 		r.relay.AwaitReady(r.t)
 	})
 }
+
+// The progress row of the second table stays fresh for as long as the event of the first is not acknowledged.
+func TestPollerRemembersNoDataWhileKafkaRejectsRecords(t *testing.T) {
+	t.Parallel()
+	r := withRowInLateTable(t, "mode=polling")
+	r.Exec(r.InsertSQL())
+	r.Exec(`DELETE FROM outbox_relay; DELETE FROM audit.ledger`) // both tables now get a row that predates their setup
+	r.ApplyDDL()
+	r.Exec(r.InsertSQL())
+	r.Exec(r.lateEventSQL(2))
+	accept := r.RejectRecords()
+	r.relay = r.Relay(skipRows, "-lease.duration=2s")
+	r.Await(`SELECT bool_or(fresh) AND NOT bool_and(fresh) FROM outbox_relay`)
+	r.relay.Kill(t)
+
+	accept()
+	r.relay = r.Relay().Streaming(t)
+	r.relay.AwaitReady(t)
+	r.RequireDelivered()
+}
