@@ -18,20 +18,22 @@ import (
 
 // AcceptedTables is the part of a SlotRecord that says which tables are accepted.
 type AcceptedTables struct {
-	// Known is false if the slot's last stream has not listed its tables. The slot is then accepted with all of its tables.
+	// Known is false if the slot's last stream has not listed its tables. See Presumes.
 	Known bool
 	// Listed is the content of the key tables, or nil if no row has that key.
 	Listed []uint32
 
 	started      []uint32 // their progress rows have been used
 	fresh        []uint32 // theirs have not
+	early        []uint32 // the fresh ones whose existing rows the setup has left to be sent; see State.JoinedEarly
 	checkpointed bool
 }
 
-// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started and fresh. A fresh row counts in either
+// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started, fresh and early. A fresh row counts in either
 // mode, because a switch can overtake the setup, which Tidy then makes up for.
 const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[], array_agg(outbox::oid) FILTER (WHERE name = $1 AND NOT fresh),
-	ARRAY(SELECT outbox::oid FROM $progress WHERE name = $1 AND fresh)`
+	ARRAY(SELECT outbox::oid FROM $progress WHERE name = $1 AND fresh),
+	array_agg(outbox::oid) FILTER (WHERE name = $1 AND fresh AND state -> 'joined_early' IS NOT NULL)`
 
 // complete derives the rest from the record. The list belongs to the slot whose limit is stored. A limit that no
 // stream has stored is that of a switch from polling, which has sent only the tables that have progress rows.
@@ -39,7 +41,7 @@ func (a *AcceptedTables) complete(r *SlotRecord) {
 	current := a.Listed != nil && strings.HasSuffix(r.owner, listsTables)
 	a.Known = r.Limit != 0 && (current || r.history.SystemID == "")
 	a.checkpointed = r.Checkpointed
-	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh} {
+	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh, a.early} {
 		slices.Sort(tables)
 	}
 }
@@ -47,6 +49,12 @@ func (a *AcceptedTables) complete(r *SlotRecord) {
 // Has reports whether a table is accepted. polls says that slot recovery is on, or that the relay is switching to polling.
 func (a *AcceptedTables) Has(table uint32, polls bool) bool {
 	return (a.Known && contains(a.Listed, table)) || a.ByProgress(table, polls)
+}
+
+// Presumes reports whether a table is accepted together with a slot whose last stream has not listed its tables, such as a
+// connector's. That is so unless the table has joined since the setup, and its rows are still to be sent.
+func (a *AcceptedTables) Presumes(table uint32) bool {
+	return !a.Known && (!contains(a.early, table) || contains(a.Listed, table))
 }
 
 // ByProgress reports whether a table is accepted even if it is not listed. Polling sends a table that has just

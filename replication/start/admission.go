@@ -134,9 +134,9 @@ func (a *Admission) recorded(f *Facts, record *progress.SlotRecord) tableSet {
 	if before != nil {
 		maps.Copy(accepted, *before)
 	}
-	all := a.cfg.skipsRows() || (before == nil && !record.Tables.Known)
 	for _, t := range f.outboxes() {
-		accepted[t.OID] = accepted[t.OID] || record.Tables.Has(t.OID, a.cfg.polls()) || (all && t.Published)
+		unasked := a.cfg.skipsRows() || (before == nil && record.Tables.Presumes(t.OID))
+		accepted[t.OID] = accepted[t.OID] || record.Tables.Has(t.OID, a.cfg.polls()) || (unasked && t.Published)
 	}
 	return accepted
 }

@@ -22,12 +22,17 @@ func (f *Facts) published() []Table {
 	return slices.DeleteFunc(f.outboxes(), func(t Table) bool { return !t.Published })
 }
 
+// startsWith reports whether a stream that begins now would accept a table without a search.
+func (s *Session) startsWith(record *progress.SlotRecord, t Table) bool {
+	return record.Tables.Presumes(t.OID) || record.Tables.Has(t.OID, s.cfg.polls())
+}
+
 // readJoining searches the tables that are not accepted, if the result can change what the start does. A Look always searches them.
 func (s *Session) readJoining(ctx context.Context, f *Facts) (err error) {
-	if !f.record.Writable || !f.record.Tables.Known || !created(f.Slot) || f.unreadableSlot(f.Slot) {
+	if !f.record.Writable || !created(f.Slot) || f.unreadableSlot(f.Slot) {
 		return nil
 	}
-	tables := slices.DeleteFunc(f.published(), func(t Table) bool { return f.record.Tables.Has(t.OID, s.cfg.polls()) })
+	tables := slices.DeleteFunc(f.published(), func(t Table) bool { return s.startsWith(&f.record, t) })
 	looks, sends := s.memory == nil, s.cfg.sendsRows() && !s.cfg.JoiningPostponed
 	if len(tables) > 0 && (looks || (!f.Slot.Active && (sends || s.judge(f).takesOnTrust(tables)))) {
 		f.joining, err = findLacking(ctx, s.sql, s.cfg, f.Slot, tables)

@@ -16,9 +16,16 @@ func withLargeTable(t *testing.T) *rig {
 	config := deployment.Config{Table: numberedTable, Schemas: []string{"public", "late"}, FakeKafka: true}
 	r := &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
 	r.SetUp(onlyFirstTable...)
-	r.Exec(`ALTER TABLE late.outbox DROP position, ADD padding text DEFAULT repeat('x', 800), SET (fillfactor = 10, autovacuum_enabled = off)`)
-	r.Exec(`BEGIN; DO $$ BEGIN FOR i IN 1..1100 LOOP ` + r.lateEventSQL(0) + `; END LOOP; END $$; ROLLBACK`)
+	r.Exec(`ALTER TABLE late.outbox DROP position`)
+	r.enlargeLateTable()
 	return r
+}
+
+// enlargeLateTable fills more than 8 MB with rows that are rolled back.
+func (r *rig) enlargeLateTable() {
+	r.t.Helper()
+	r.Exec(`ALTER TABLE late.outbox ADD padding text DEFAULT repeat('x', 800), SET (fillfactor = 10, autovacuum_enabled = off)`)
+	r.Exec(`BEGIN; DO $$ BEGIN FOR i IN 1..1100 LOOP ` + r.lateEventSQL(0) + `; END LOOP; END $$; ROLLBACK`)
 }
 
 // beforeLargeTableJoins also starts a relay, which has created its slot, and polls until acceptTopic is called.
