@@ -33,7 +33,7 @@ type Snapshot struct {
 	recorded bool // PostgreSQL has stored that the snapshot is complete
 	complete bool
 
-	joining   *joiningSnapshots // nil unless it has only tables that have joined
+	joining   *joiningSnapshots // nil unless it can be postponed
 	stopWatch func()            // of joining; nil before Run
 }
 
@@ -47,7 +47,7 @@ func (m *Manager) newSnapshot(snapshot Rows, expected int64, session *start.Sess
 	s := &Snapshot{snapshot: snapshot, session: session, settings: m.effective, report: m.report, progress: progressMeter{log: m.cfg.Log, board: m.board}}
 	if session != nil {
 		s.lock = pgsession.GuardOf(session.Snapshot.Conn().PgConn())
-		if !session.Snapshot.IsWhole() {
+		if session.Snapshot.IsPostponable() {
 			s.joining = &m.joining
 		}
 		s.publishActivity()
