@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // A slot lacks the rows that a table had before it was published, and a relay has passed those that it had before it was
@@ -25,15 +27,16 @@ type AcceptedTables struct {
 
 	started      []uint32 // their progress rows have been used
 	fresh        []uint32 // theirs have not
-	early        []uint32 // the fresh ones whose existing rows the setup has left to be sent; see State.JoinedEarly
+	unread       []uint32 // a setup has added them with rows; see State.JoinedEarly and MarkUnreadSQL
 	checkpointed bool
 }
 
-// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started, fresh and early. A fresh row counts in either
+// acceptedTablesSQL aggregates the rows of a SlotRecord into Listed, started, fresh and unread. A fresh row counts in either
 // mode, because a switch can overtake the setup, which Tidy then makes up for.
 const acceptedTablesSQL = `translate(max(state ->> 'tables'), '[]', '{}')::oid[], array_agg(outbox::oid) FILTER (WHERE name = $1 AND NOT fresh),
 	ARRAY(SELECT outbox::oid FROM $progress WHERE name = $1 AND fresh),
-	array_agg(outbox::oid) FILTER (WHERE name = $1 AND fresh AND state -> 'joined_early' IS NOT NULL)`
+	ARRAY(SELECT outbox::oid FROM $progress WHERE name = $1 AND fresh AND state -> 'joined_early' IS NOT NULL
+		UNION SELECT jsonb_array_elements_text(state -> 'unread')::oid FROM $progress WHERE name IN ($1, $3))`
 
 // complete derives the rest from the record. The list belongs to the slot whose limit is stored. A limit that no
 // stream has stored is that of a switch from polling, which has sent only the tables that have progress rows.
@@ -41,7 +44,7 @@ func (a *AcceptedTables) complete(r *SlotRecord) {
 	current := a.Listed != nil && strings.HasSuffix(r.owner, listsTables)
 	a.Known = r.Limit != 0 && (current || r.history.SystemID == "")
 	a.checkpointed = r.Checkpointed
-	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh, a.early} {
+	for _, tables := range [][]uint32{a.Listed, a.started, a.fresh, a.unread} {
 		slices.Sort(tables)
 	}
 }
@@ -52,9 +55,9 @@ func (a *AcceptedTables) Has(table uint32, polls bool) bool {
 }
 
 // Presumes reports whether a table is accepted together with a slot whose last stream has not listed its tables, such as a
-// connector's. That is so unless the table has joined since the setup, and its rows are still to be sent.
+// connector's. That is so unless a setup has added the table with rows that the slot's reader may never have seen.
 func (a *AcceptedTables) Presumes(table uint32) bool {
-	return !a.Known && (!contains(a.early, table) || contains(a.Listed, table))
+	return !a.Known && (!contains(a.unread, table) || contains(a.Listed, table))
 }
 
 // ByProgress reports whether a table is accepted even if it is not listed. Polling sends a table that has just
@@ -99,6 +102,14 @@ func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("update %s: %w", s.Table, err)
 	}
 	return nil
+}
+
+// MarkUnreadSQL returns the statement for a setup that publishes a table with rows, which no reader of the slot can have sent.
+// It marks the slot's row and the table's own, whichever exist, unless a stream lists its tables there.
+func (s Store) MarkUnreadSQL(table uint32) string {
+	return s.script(`UPDATE $progress SET state = jsonb_set(coalesce(state, '{}'), '{unread}', coalesce(state -> 'unread', '[]') || '$table')
+    WHERE `+s.slotRowsSQL()+` AND (name <> $name OR outbox = $table) AND strpos(coalesce(owner, ''), $lists) = 0`,
+		"$table", strconv.FormatUint(uint64(table), 10), "$lists", pgsession.Literal(listsTables))
 }
 
 // HasRunSQL returns a condition for scripts: the relay has stored progress, or is about to.

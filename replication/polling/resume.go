@@ -29,8 +29,9 @@ func (s *Source) resume(ctx context.Context, o *outbox) error {
 	o.acked, o.ages.sightings = row.Clone(), s.standbyAges.after(row)
 	o.durable = row.State.Durable
 	o.durable.FirstStart = s.handover.firstStart
-	o.durable.Predating = 0                    // polling reads those rows first
-	if row.Fresh && !s.asks && !s.cfg.Before { // the row stays fresh until the earlier events of all tables are acknowledged
+	o.durable.Predating = 0 // polling reads those rows first
+	// The row stays fresh until the earlier events of all tables are acknowledged.
+	if row.Fresh && !s.asks && !s.cfg.Before {
 		o.durable.SkipsRows = true
 	}
 	if row.Fresh && o.durable.AckedAbove == nil {

@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outbox-relay/outbox-relay/test/harness/deployment"
@@ -9,9 +10,9 @@ import (
 // A first start trusts that the earlier reader of its slot has sent the existing rows. That reader has never seen these tables.
 
 // beforeTakeover sets up public.outbox on a slot that another program has read. It then creates late.outbox, without a position.
-func beforeTakeover(t *testing.T) *rig {
+func beforeTakeover(t *testing.T, options ...string) *rig {
 	t.Helper()
-	config := deployment.Config{Table: plainTable, Schemas: []string{"public", "late"}, Options: []string{"slot.recover=true"}, FakeKafka: true}
+	config := deployment.Config{Table: plainTable, Schemas: []string{"public", "late"}, Options: options, FakeKafka: true}
 	r := &rig{Deployment: deployment.BeforeSetup(t, config), t: t}
 	r.Exec(`ALTER TABLE late.outbox RENAME TO template; CREATE PUBLICATION outbox_relay FOR TABLE public.outbox WITH (publish = 'insert')`)
 	r.CreateSlot()
@@ -36,7 +37,7 @@ func TestTakeoverAsksAboutATableThatHasJoinedSinceItsSetup(t *testing.T) {
 	for _, answer := range []string{"-snapshot.mode=initial", skipRows} {
 		t.Run(answer, func(t *testing.T) {
 			t.Parallel()
-			r := beforeTakeover(t)
+			r := beforeTakeover(t, "slot.recover=true")
 			r.requireSetupAsks(joiningChoice...)
 			r.Relay().MustEnd(t, 2, joiningChoice...)
 
@@ -57,7 +58,7 @@ func TestTakeoverAsksAboutATableThatHasJoinedSinceItsSetup(t *testing.T) {
 
 func TestSetupAsksAboutALargeTableThatJoinsBeforeATakeover(t *testing.T) {
 	t.Parallel()
-	r := beforeTakeover(t)
+	r := beforeTakeover(t, "slot.recover=true")
 	r.enlargeLateTable()
 	r.requireSetupAsks("were already sent", "-print-ddl=adopt", "no_data")
 
@@ -65,5 +66,42 @@ func TestSetupAsksAboutALargeTableThatJoinsBeforeATakeover(t *testing.T) {
 	r.SetUp("-snapshot.mode=initial")
 	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
 	r.Exec(r.lateEventSQL(2))
+	r.RequireDelivered()
+}
+
+// Only the relay's slot has a progress row here, so nothing else shows which tables the setup has published.
+func TestTakeoverAsksAboutATableThatTheSetupHasPublished(t *testing.T) {
+	t.Parallel()
+	for _, recovery := range []string{"-slot.recover=false", "-slot.recover=true"} {
+		t.Run(recovery, func(t *testing.T) {
+			t.Parallel()
+			r := beforeTakeover(t)
+			r.Relay(recovery, "-setup", "-setup.url", r.AdminURL()).MustEnd(t, 2, joiningChoice...)
+			r.SetUp(recovery, "-snapshot.mode=initial")
+			r.Relay(recovery, "-check").MustEnd(t, 2, joiningChoice...)
+
+			r.relay = r.Relay(recovery, "-snapshot.mode=initial").Streaming(t)
+			r.Exec(r.lateEventSQL(2))
+			r.RequireDelivered()
+		})
+	}
+}
+
+// No stream can begin without that snapshot, so it must neither start over nor promise that the other tables flow.
+func TestSnapshotBeforeTheFirstCheckpointIsNotPostponed(t *testing.T) {
+	t.Parallel()
+	r := beforeTakeover(t, "slot.recover=true")
+	r.SetUp("-snapshot.mode=initial")
+	commit := r.openTransaction(`SET application_name = late_writer; ` + r.lateEventSQL(2))
+	r.relay = r.Relay("-snapshot.mode=initial")
+	line, err := r.relay.WaitLog(r.Context(), 0, func(line string) bool {
+		return strings.Contains(line, "late_writer") || strings.Contains(line, "postponed")
+	})
+	r.must(err)
+	if strings.Contains(line.Text, "postponed") {
+		t.Fatal(line.Text)
+	}
+
+	commit()
 	r.RequireDelivered()
 }

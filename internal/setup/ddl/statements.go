@@ -39,6 +39,9 @@ func (s *Setup) InsertFirstRow(name dbstate.Name) string { return s.store().AddE
 // If the condition holds, the relay may create the slot once.
 func (s *Setup) InsertSlotRow(firstIf string) string { return s.store().AddSlotRowSQL(firstIf) }
 
+// MarkUnread returns the statement that keeps the relay from taking a table's existing rows on trust.
+func (s *Setup) MarkUnread(table uint32) string { return s.store().MarkUnreadSQL(table) }
+
 // GrantSequence returns a grant on the sequence of a column, whatever its name will be.
 func GrantSequence(privileges string, name dbstate.Name, column, role string) string {
 	return do(fmt.Sprintf("BEGIN EXECUTE format('GRANT %s ON SEQUENCE %%s TO %%I', pg_get_serial_sequence(%s, %s), %s); END",
