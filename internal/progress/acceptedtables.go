@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 )
 
 // A slot lacks the rows that a table had before it was published, and a relay has passed those that it had before it was
@@ -105,11 +103,10 @@ func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // MarkUnreadSQL returns the statement for a setup that publishes a table with rows, which no reader of the slot can have sent.
-// It marks the slot's row and the table's own, whichever exist, unless a stream lists its tables there.
+// It marks the slot's row and the table's own, whichever exist.
 func (s Store) MarkUnreadSQL(table uint32) string {
 	return s.script(`UPDATE $progress SET state = jsonb_set(coalesce(state, '{}'), '{unread}', coalesce(state -> 'unread', '[]') || '$table')
-    WHERE `+s.slotRowsSQL()+` AND (name <> $name OR outbox = $table) AND strpos(coalesce(owner, ''), $lists) = 0`,
-		"$table", strconv.FormatUint(uint64(table), 10), "$lists", pgsession.Literal(listsTables))
+    WHERE `+s.slotRowsSQL()+` AND (name <> $name OR outbox = $table)`, "$table", strconv.FormatUint(uint64(table), 10))
 }
 
 // HasRunSQL returns a condition for scripts: the relay has stored progress, or is about to.

@@ -93,6 +93,7 @@ func TestSnapshotBeforeTheFirstCheckpointIsNotPostponed(t *testing.T) {
 	r := beforeTakeover(t, "slot.recover=true")
 	r.SetUp("-snapshot.mode=initial")
 	commit := r.openTransaction(`SET application_name = late_writer; ` + r.lateEventSQL(2))
+	commitToOtherTable := r.openWriter()
 	r.relay = r.Relay("-snapshot.mode=initial")
 	line, err := r.relay.WaitLog(r.Context(), 0, func(line string) bool {
 		return strings.Contains(line, "late_writer") || strings.Contains(line, "postponed")
@@ -103,5 +104,33 @@ func TestSnapshotBeforeTheFirstCheckpointIsNotPostponed(t *testing.T) {
 	}
 
 	commit()
+	r.awaitLog(0, "snapshot complete")
+	commitToOtherTable()
+	r.RequireDelivered()
+}
+
+// The slot's earlier reader may go on to send the table's new events, which a question would then hold back.
+func TestTakeoverDoesNotAskAboutATableThatWasPublishedWithNoData(t *testing.T) {
+	t.Parallel()
+	r := beforeTakeover(t, "slot.recover=false")
+	r.Exec(`DELETE FROM audit.ledger`)
+	r.SetUp(skipRows)
+	r.relay = r.Relay().Streaming(t)
+	r.Exec(r.lateEventSQL(2))
+	r.RequireDelivered()
+}
+
+// A relay that lists its tables examines a new one by itself, so the setup needs no right to mark it.
+func TestSetupLeavesTheProgressOfARelayThatListsItsTables(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, plainTable, "TABLE public.outbox")
+	r.relay.Stop(t)
+	r.Exec(r.lateEventSQL(1))
+	r.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'permission denied'; END $$;
+		CREATE TRIGGER refuse BEFORE UPDATE ON outbox_relay EXECUTE FUNCTION refuse()`)
+	r.SetUp("-snapshot.mode=initial")
+
+	r.Exec(`DROP TRIGGER refuse ON outbox_relay`)
+	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
 	r.RequireDelivered()
 }
