@@ -133,3 +133,17 @@ func TestJoiningTableDatesFromItsSetupAndNotFromItsFirstCheckpoint(t *testing.T)
 		t.Errorf("the table dates from %s, after its event at %s", first, event)
 	}
 }
+
+// A relay can confirm up to the very record from which its slot then restarts. That slot has not moved, so no recovery is due.
+func TestSetupTrustsASlotThatRestartsAtItsLimit(t *testing.T) {
+	t.Parallel()
+	r := beforeJoining(t, numberedTable, "TABLE public.outbox")
+	r.awaitCheckpoint()
+	r.relay.Stop(t)
+	r.Exec(`UPDATE outbox_relay SET filter_until = NULL, slot_seen = (SELECT restart_lsn FROM pg_replication_slots)`)
+	r.SetUp()
+
+	if !deployment.Query[bool](r.Deployment, `SELECT fresh FROM outbox_relay WHERE outbox = 'late.outbox'::regclass`) {
+		t.Error("the setup has left the new table to a slot recovery")
+	}
+}
