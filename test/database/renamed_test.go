@@ -115,21 +115,46 @@ func TestPublicationOfAllTables(t *testing.T) {
 	p.Stop(t)
 }
 
-// TestOutboxBecomesAPartition is how a plain table is made a partitioned one: it gets another name and becomes a
-// partition of a new outbox. It is announced by that name, but its rows come as the outbox's, so there is nothing to refuse.
-func TestOutboxBecomesAPartition(t *testing.T) {
-	t.Parallel()
+// streamBeforePartitioning returns a relay whose slot is confirmed past the row r1 of a plain table.
+func streamBeforePartitioning(t *testing.T) (*rig, *relay) {
+	t.Helper()
 	r := newRig(t, strings.Replace(outboxTable, "id text PRIMARY KEY", "id text", 1),
 		`CREATE PUBLICATION outbox_relay FOR TABLE outbox WITH (publish = 'insert', publish_via_partition_root = true)`)
 	p := r.stream(t, "-slot.create")
 	r.insert(t, "r1")
-	execAt(t, r.db.DSN, `DO $$ BEGIN ALTER TABLE outbox RENAME TO outbox_old; CREATE TABLE outbox (LIKE outbox_old) PARTITION BY LIST (aggregateid);
-		ALTER TABLE outbox ATTACH PARTITION outbox_old DEFAULT; ALTER PUBLICATION outbox_relay DROP TABLE outbox_old; ALTER PUBLICATION outbox_relay ADD TABLE outbox; END $$`)
+	r.awaitConfirmed(t)
+	return r, p
+}
+
+const partitionOutbox = `DO $$ BEGIN ALTER TABLE outbox RENAME TO outbox_old; CREATE TABLE outbox (LIKE outbox_old) PARTITION BY LIST (aggregateid);
+	ALTER TABLE outbox ATTACH PARTITION outbox_old DEFAULT; ALTER PUBLICATION outbox_relay DROP TABLE outbox_old; ALTER PUBLICATION outbox_relay ADD TABLE outbox; END $$`
+
+// TestOutboxBecomesAPartition is how a plain table is made a partitioned one: it gets another name and becomes a
+// partition of a new outbox. It is announced by that name, but its rows come as the outbox's, so there is nothing to refuse.
+func TestOutboxBecomesAPartition(t *testing.T) {
+	t.Parallel()
+	r, p := streamBeforePartitioning(t)
+	execAt(t, r.db.DSN, `DELETE FROM outbox`, partitionOutbox)
 	r.insert(t, "r2")
-	r.records(t, "r1", "r2")
+	r.requireRecords(t, "r1", "r2")
 	if strings.Contains(p.Stderr()+p.Stdout(), "ignoring a published table") {
 		t.Error("a partition's rows are said to be passed by")
 	}
+	p.Stop(t)
+}
+
+// The relay cannot tell the rows that it has sent from any that were written while neither table was published.
+func TestOutboxWithRowsBecomesAPartition(t *testing.T) {
+	t.Parallel()
+	r, p := streamBeforePartitioning(t)
+	execAt(t, r.db.DSN, partitionOutbox)
+	r.insert(t, "r2")
+	p.AwaitRed(t, patience, "existing rows of public.outbox", "-snapshot.mode no_data")
+	p.Stop(t)
+
+	p = r.stream(t, "-snapshot.mode", "no_data")
+	r.requireRecords(t, "r1", "r2")
+	p.AwaitReady(t)
 	p.Stop(t)
 }
 
