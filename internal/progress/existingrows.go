@@ -24,6 +24,19 @@ func RequireSnapshotMode(tables []dbstate.Name) error {
 	return ChooseSnapshotMode(tables).Problem()
 }
 
+// AskAboutWithheld is RequireSnapshotMode for a relay that has run, and polls its other tables. untilSlot says that it would stream next.
+func AskAboutWithheld(tables []dbstate.Name, untilSlot bool) error {
+	if len(tables) == 0 {
+		return nil
+	}
+	choice := ChooseSnapshotMode(tables)
+	choice.Details = []string{"The new rows of such a table wait until you choose and restart the relay"}
+	if untilSlot {
+		choice.Details = append(choice.Details, "Until then, the relay keeps polling, and its slot retains WAL")
+	}
+	return choice.Problem()
+}
+
 // ChooseSnapshotMode returns the procedure of RequireSnapshotMode, for a caller that has more to say. Its first alternative sends the rows.
 func ChooseSnapshotMode(tables []dbstate.Name) *repair.Procedure {
 	which := tables[0].String()

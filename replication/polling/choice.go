@@ -2,10 +2,8 @@ package polling
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/outbox-relay/outbox-relay/internal/postgres/dbstate"
-	"github.com/outbox-relay/outbox-relay/internal/postgres/pgsession"
 	"github.com/outbox-relay/outbox-relay/internal/progress"
 )
 
@@ -17,10 +15,11 @@ func (s *Source) withholdIfUndecided(ctx context.Context, o *outbox, row *progre
 	if !s.asks || !row.Fresh || row.State.SkipsRows {
 		return nil
 	}
-	found, err := o.MayHaveRows(ctx, s.conn, fmt.Sprintf("%s <= %d", pgsession.Quote(s.cfg.Position), row.Done))
+	found, err := o.MayHaveRowsUpTo(ctx, s.conn, s.cfg.Position, row.Done)
 	if found {
 		o.withheld.Store(true)
-		o.log.Error().Err(s.chooseSnapshotMode([]dbstate.Name{o.Name})).Str("reason", progress.AboutExistingRows).Msg(progress.AwaitsChoiceMessage)
+		choice := progress.AskAboutWithheld([]dbstate.Name{o.Name}, s.untilSlot)
+		o.log.Error().Err(choice).Str("reason", progress.AboutExistingRows).Msg(progress.AwaitsChoiceMessage)
 	}
 	return err
 }
@@ -33,17 +32,5 @@ func (s *Source) Choice() error {
 			withheld = append(withheld, o.Name)
 		}
 	}
-	if len(withheld) == 0 {
-		return nil
-	}
-	return s.chooseSnapshotMode(withheld)
-}
-
-func (s *Source) chooseSnapshotMode(tables []dbstate.Name) error {
-	choice := progress.ChooseSnapshotMode(tables)
-	choice.Details = []string{"The new rows of such a table wait until you choose and restart the relay"}
-	if s.untilSlot {
-		choice.Details = append(choice.Details, "Until then, the relay keeps polling, and its slot retains WAL")
-	}
-	return choice.Problem()
+	return progress.AskAboutWithheld(withheld, s.untilSlot)
 }

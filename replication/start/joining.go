@@ -18,8 +18,10 @@ import (
 func (c *Config) polls() bool { return c.Recover || c.ToPolling }
 
 // published returns the outboxes whose new rows reach the slot. Another one can gain rows that the slot lacks, so it cannot be accepted.
-func (f *Facts) published() []Table {
-	return slices.DeleteFunc(f.outboxes(), func(t Table) bool { return !t.Published })
+func (f *Facts) published() []Table { return published(f.outboxes()) }
+
+func published(tables []Table) []Table {
+	return slices.DeleteFunc(slices.Clone(tables), func(t Table) bool { return !t.Published })
 }
 
 // startsWith reports whether a stream that begins now would accept a table without a search.

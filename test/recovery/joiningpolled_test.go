@@ -52,7 +52,7 @@ func (r *rig) requireLateTableWithheld(answer string) {
 	r.Exec(r.lateEventSQL(2))
 	r.pollFirstTable()
 	r.Await(`SELECT fresh AND mode = 'polling' FROM outbox_relay WHERE outbox = 'late.outbox'::regclass`)
-	r.Relay("-check").MustEnd(r.t, 2, joiningChoice...)
+	r.Relay("-check").MustEnd(r.t, 2, append([]string{"restart the relay"}, joiningChoice...)...)
 
 	r.relay.Stop(r.t)
 	r.relay = r.Relay(answer).Streaming(r.t)

@@ -42,7 +42,7 @@ func TestTakeoverAsksAboutATableThatHasJoinedSinceItsSetup(t *testing.T) {
 			r.Relay().MustEnd(t, 2, joiningChoice...)
 
 			if answer == skipRows {
-				r.Exec(`DELETE FROM audit.ledger`)
+				r.forgetLateRow()
 			}
 			r.relay = r.Relay(answer).Streaming(t)
 			r.Exec(r.lateEventSQL(2))
@@ -113,7 +113,7 @@ func TestSnapshotBeforeTheFirstCheckpointIsNotPostponed(t *testing.T) {
 func TestTakeoverDoesNotAskAboutATableThatWasPublishedWithNoData(t *testing.T) {
 	t.Parallel()
 	r := beforeTakeover(t, "slot.recover=false")
-	r.Exec(`DELETE FROM audit.ledger`)
+	r.forgetLateRow()
 	r.SetUp(skipRows)
 	r.relay = r.Relay().Streaming(t)
 	r.Exec(r.lateEventSQL(2))

@@ -2,7 +2,6 @@ package source
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -23,12 +22,8 @@ func (s *Settings) findPassedOver(ctx context.Context, conn *pgx.Conn, state Sta
 		if t.SkipsRows && !state.Unstarted {
 			continue
 		}
-		condition := dbstate.AnyRow
-		if t.Position.Meets(dbstate.ForSetup) {
-			condition = fmt.Sprintf("%s <= %d", pgsession.Quote(s.Polling.Position), t.Done)
-		}
 		err := pgsession.Tx{ReadOnly: true, LockTimeout: 2 * time.Second}.Run(ctx, conn, func(ctx context.Context) error {
-			found, err := t.MayHaveRows(ctx, conn, condition)
+			found, err := t.MayHaveRowsUpTo(ctx, conn, s.Polling.Position, t.Done)
 			if found {
 				filled = append(filled, t.Name)
 			}

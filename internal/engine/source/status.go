@@ -2,6 +2,7 @@ package source
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -39,6 +40,11 @@ type Status struct {
 	UnreadBacklog bool `json:"-"`
 	// Searching reports that the slot is being searched for deleted rows, before a slot recovery.
 	Searching bool `json:"-"`
+}
+
+// withhold adds why the events of a new table are not sent.
+func (s *Status) withhold(obstacle Obstacle, reason error) {
+	s.Obstacle, s.Catalog.Tables = obstacle, strings.TrimSpace(reason.Error()+"\n"+s.Catalog.Tables)
 }
 
 // Switch is a mode switch that has not completed.

@@ -27,6 +27,14 @@ type Table struct {
 	SkipsRows bool // see progress.Durable.SkipsRows
 }
 
+// MayHaveRowsUpTo is MayHaveRows for the rows up to a position. Without a usable position column, every row counts.
+func (t *Table) MayHaveRowsUpTo(ctx context.Context, conn *pgx.Conn, column string, last int64) (bool, error) {
+	if !t.Position.Meets(dbstate.ForSetup) {
+		return t.MayHaveRows(ctx, conn, dbstate.AnyRow)
+	}
+	return t.MayHaveRows(ctx, conn, fmt.Sprintf("%s <= %d", pgsession.Quote(column), last))
+}
+
 // Hazards returns the ways in which the table can lose rows before they are polled, with their repairs.
 func (t *Table) Hazards() (hazards []error) {
 	var setLogged []string
