@@ -25,7 +25,7 @@ type AcceptedTables struct {
 
 	started      []uint32 // their progress rows have been used
 	fresh        []uint32 // theirs have not
-	unread       []uint32 // a setup has added them with rows; see State.JoinedEarly and MarkUnreadSQL
+	unread       []uint32 // a setup has added them; see State.JoinedEarly and MarkUnreadSQL
 	checkpointed bool
 }
 
@@ -53,7 +53,7 @@ func (a *AcceptedTables) Has(table uint32, polls bool) bool {
 }
 
 // Presumes reports whether a table is accepted together with a slot whose last stream has not listed its tables, such as a
-// connector's. That is so unless a setup has added the table with rows that the slot's reader may never have seen.
+// connector's. That is so unless a setup has added the table, whose older rows the slot's reader may never have seen.
 func (a *AcceptedTables) Presumes(table uint32) bool {
 	return !a.Known && (!contains(a.unread, table) || contains(a.Listed, table))
 }
@@ -102,7 +102,7 @@ func (s Store) forgetTables(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// MarkUnreadSQL returns the statement for a setup that publishes a table with rows, which no reader of the slot can have sent.
+// MarkUnreadSQL returns the statement for a setup that publishes a table, whose existing rows no reader of the slot can have sent.
 // It marks the slot's row and the table's own, whichever exist.
 func (s Store) MarkUnreadSQL(table uint32) string {
 	return s.script(`UPDATE $progress SET state = jsonb_set(coalesce(state, '{}'), '{unread}', coalesce(state -> 'unread', '[]') || '$table')

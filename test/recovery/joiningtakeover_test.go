@@ -87,6 +87,39 @@ func TestTakeoverAsksAboutATableThatTheSetupHasPublished(t *testing.T) {
 	}
 }
 
+// beforeTakeoverWithEmptyTable is beforeTakeover without slot recovery, and without the row of late.outbox.
+func beforeTakeoverWithEmptyTable(t *testing.T) *rig {
+	t.Helper()
+	r := beforeTakeover(t, "slot.recover=false")
+	r.Exec(`TRUNCATE late.outbox`)
+	r.forgetLateRow()
+	return r
+}
+
+// The setup cannot see that writer's row, and the slot does not get it.
+func TestTakeoverAsksAboutARowThatWasUncommittedDuringTheSetup(t *testing.T) {
+	t.Parallel()
+	r := beforeTakeoverWithEmptyTable(t)
+	commit := r.openTransaction(r.lateWriterSQL())
+	r.SetUp()
+	commit()
+	r.Relay("-check").MustEnd(t, 2, joiningChoice...)
+
+	r.relay = r.Relay("-snapshot.mode=initial").Streaming(t)
+	r.Exec(r.lateEventSQL(2))
+	r.RequireDelivered()
+}
+
+func TestTakeoverDoesNotAskAboutATableWhoseRowsWaitInTheSlot(t *testing.T) {
+	t.Parallel()
+	r := beforeTakeoverWithEmptyTable(t)
+	r.SetUp()
+	r.Exec(r.lateEventSQL(1))
+	r.relay = r.Relay().Streaming(t)
+	r.RequireDelivered()
+	r.relay.AwaitReady(t)
+}
+
 // No stream can begin without that snapshot, so it must neither start over nor promise that the other tables flow.
 func TestSnapshotBeforeTheFirstCheckpointIsNotPostponed(t *testing.T) {
 	t.Parallel()
