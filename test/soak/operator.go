@@ -113,6 +113,11 @@ func (r *round) awaitOutcome(ctx context.Context, rows []judge.Committed) (advic
 		if r.plan.mayHalt() && !ready && len(advice) == 0 && !r.listsPartitions.Load() && r.logged(listPartitions) > 0 {
 			advice = []string{listPartitions}
 		}
+		if !ready && len(advice) == 0 {
+			if advice, err = r.existingRowsAdvice(ctx); err != nil {
+				return err
+			}
+		}
 		// A relay stays ready after a change that only the other mode or the next start would reject.
 		if halted = exited || len(advice) > 0; halted {
 			return nil
@@ -235,6 +240,11 @@ func (r *round) intervene(ctx context.Context, advice []string) error {
 	if slices.Contains(advice, listPartitions) {
 		r.note("operator: %s", listPartitions)
 		r.listsPartitions.Store(true)
+		return r.restartRelays(ctx, true)
+	}
+	if slices.Contains(advice, skipExistingRows) {
+		r.note("operator: %s", skipExistingRows)
+		r.skipsRows.Store(true)
 		return r.restartRelays(ctx, true)
 	}
 	followed, err := r.followSnapshotAdvice(ctx, advice)

@@ -45,6 +45,7 @@ type round struct {
 	polls           atomic.Bool // the mode in which relays are started
 	listsRetired    atomic.Bool // they are also given the old table of a swap
 	listsPartitions atomic.Bool // or the first partition of each table
+	skipsRows       atomic.Bool // they are started with skipExistingRows
 	interventions   int         // of the operator
 	followed        []string    // the advice that the operator has executed
 	tookSnapshot    bool        // on a relay's advice
@@ -188,6 +189,9 @@ func (r *round) launch(more ...string) (*procs.Proc, error) {
 	}, r.plan.options...)
 	if r.plan.transactional {
 		args = append(args, "-transactional.id", r.name)
+	}
+	if r.skipsRows.Load() {
+		args = append(args, strings.Fields(skipExistingRows)...)
 	}
 	if r.plan.deployment != nil {
 		args = append(args, r.recordOptions()...)

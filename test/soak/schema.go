@@ -14,7 +14,7 @@ func schemaKinds() []*kind {
 		{name: "position-widened", uses: table, weight: 3, gentle: true, layouts: []layout{serialTable}, do: widenPosition},
 		{name: "table-swapped", uses: table, weight: 3, halts: true, replaces: true, layouts: identity, do: swapDrainedTable},
 		{name: "table-swapped-undrained", uses: table, weight: 2, halts: true, replaces: true, reorders: true, polls: true, layouts: identity, do: swapTable},
-		{name: "table-becomes-partition", uses: table, weight: 2, halts: true, replaces: true, layouts: []layout{serialTable}, do: attachToNewParent},
+		{name: tableBecomesPartition, uses: table, weight: 2, halts: true, replaces: true, layouts: []layout{serialTable}, do: attachToNewParent},
 		{name: "partitions-rotated", uses: table, weight: 4, halts: true, blocksRecovery: true, layouts: partitioned, do: rotatePartitions},
 		{name: partitionsAdded, uses: table, weight: 3, gentle: true, layouts: partitioned, do: addPartitions},
 	}
@@ -58,6 +58,8 @@ func swapDrainedTable(ctx context.Context, r *round, _ fault) error {
 func swapTable(ctx context.Context, r *round, _ fault) error {
 	return r.transaction(ctx, replaceTable("")...)
 }
+
+const tableBecomesPartition = "table-becomes-partition"
 
 // attachToNewParent partitions a live table. The new parent takes over the sequence.
 func attachToNewParent(ctx context.Context, r *round, _ fault) error {
