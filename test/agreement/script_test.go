@@ -137,6 +137,9 @@ func (s *script) operate(want *behavior) behavior {
 	if b.delivers() && !s.deployment.noPruner {
 		b.pruned, b.prunerOutput = s.prunedTables(running, want)
 	}
+	if len(b.pruned) > 0 {
+		s.awaitFirstStart(running, want)
+	}
 	b.backlog = s.backlog(before, want, running)
 	b.logins = log.logins()
 	if running.Running() && b.delivers() {
@@ -156,6 +159,18 @@ func (s *script) operate(want *behavior) behavior {
 	b.setups[setupAsAdministrator] = s.setupAs(cmp.Or(s.admin, "postgres"))
 	b.repaired = len(b.records) < len(s.tables) && !strings.Contains(b.setups[setupAsAdministrator].output, "nothing was changed")
 	return b
+}
+
+// awaitFirstStart waits until the stream of a first start has delivered an event of its own. Until then, it may have
+// to repeat polled events whose rows the pruner has deleted, which a stop reports with exit code 4.
+func (s *script) awaitFirstStart(running *proctest.Relay, want *behavior) {
+	if withholdsATable(running) || !strings.Contains(running.Stderr(), "first start: the relay polls") {
+		return
+	}
+	s.poll(want, func(context.Context) bool {
+		return strings.Contains(running.Stderr(), `"confirmed_lsn"`) || !running.Running()
+	})
+	s.probe(running, want)
 }
 
 // setupAs runs -setup as a role, or through the relay's own connection if that is "".
